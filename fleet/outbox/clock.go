@@ -70,6 +70,7 @@ func (t *timeline) identifyBoot() {
 	}
 
 	t.currentBoot = last.boot
+	// The machine has rebooted if the boot ID differs, or if the uptime has gone down.
 	if uint32(last.boot) != t.clock.bootID || t.clock.uptime().Milliseconds() < last.uptime {
 		t.currentBoot = (last.boot>>32+1)<<32 | uint64(t.clock.bootID)
 	}
@@ -88,6 +89,8 @@ func (t *timeline) stampNow() stamp {
 func (t *timeline) ageMillis(then, now stamp) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// Uptime starts again at each boot. So for each reboot since then, add the length of the boot
+	// that ended and the time for which the machine was off.
 	age := now.uptime - then.uptime
 	for i := len(t.boots) - 1; i > 0 && t.boots[i].first.boot > then.boot; i-- {
 		age += t.boots[i-1].last.uptime + downtimeBetween(t.boots[i-1], t.boots[i])

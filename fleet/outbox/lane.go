@@ -60,6 +60,7 @@ type lane struct {
 
 // loadFiles reads the lane's folder, and removes the files that are of no use.
 func (l *lane) loadFiles() {
+	// The stream ID is never 0. If the folder has entries, loadSegment replaces it with theirs.
 	l.stream = rand.Uint64() | 1
 	l.changed = make(chan struct{})
 
@@ -235,6 +236,8 @@ func (l *lane) batchAfter(sequence uint64) (entries []*fleetv1.Entry, more bool,
 			continue
 		}
 		records, err := s.readRecords()
+		// A failed read is an error, so that it is tried again. A segment whose file is gone, or
+		// has failed too often, counts as lost and is skipped.
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && s.failedReads < maxFailedReads {
 			return nil, false, err
 		}
@@ -268,6 +271,8 @@ func (l *lane) applyReceipt(receipt uint64) error {
 		return nil
 	}
 
+	// Look for the entry that the receipt names. If the lane has it, the receipt is an ordinary
+	// one.
 	needsRenumbering := false
 	for _, s := range l.segments {
 		if s.lastSequence <= l.settledUpTo {
@@ -283,6 +288,7 @@ func (l *lane) applyReceipt(receipt uint64) error {
 		}
 	}
 
+	// The lane does not know the entry, so new sequence numbers must continue above the receipt.
 	if receipt > max(l.lastSequence, maxReceipt) {
 		return fmt.Errorf("the controller acknowledged entry %d, which cannot exist", receipt)
 	}
