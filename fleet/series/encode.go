@@ -160,6 +160,8 @@ func (r *reading) addIfValid(i int, label string, value float64) {
 	}
 
 	m := &machineMetrics[i]
+	// No machine may report a metric with the number 0. A sample must have a label value exactly if
+	// its metric has a label.
 	isInvalid := m.number == 0 || (m.Label == "") != (label == "")
 	if isInvalid || r.counts[i] == MaxPerMetric || len(r.samples) == MaxSamples {
 		return

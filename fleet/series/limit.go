@@ -80,6 +80,8 @@ func (l *Limiter) Fit(samples []fleet.Sample, now time.Time) []fleet.Sample {
 		}
 	}
 
+	// If the reading as a whole is still too large with MaxPerMetric series of each metric, trim it
+	// again to the lower limit.
 	out := l.trimSeries(slices.Clone(samples), MaxPerMetric, now)
 	if len(out) >= MaxSamples {
 		return l.trimSeries(samples, KeptWorst, now)
@@ -100,6 +102,8 @@ func (l *Limiter) trimSeries(samples []fleet.Sample, limit int, now time.Time) [
 	omitted := map[string]int{}
 	for name, group := range byMetric {
 		m, _ := Lookup(name)
+		// Skip a metric that fits or has only one series. A metric that is ranked by another one is
+		// skipped too: further down, it loses the same series as that other metric.
 		if len(group) <= limit || m.Label == "" || RankedBy(name) != name {
 			continue
 		}
