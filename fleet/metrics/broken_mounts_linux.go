@@ -24,8 +24,11 @@ func (m mount) isBroken(root string, allMounts []mount) bool {
 		return false
 	case m.isMarkedStopped():
 		return true
+	// The superblock says that the file system is writable, but some kernels stop an ext4 without
+	// saying so there.
 	case !hasOption(m.superOptions, "ro"):
 		return m.mayStopSilently(root) && m.hadFatalErrorSinceBoot(root)
+	// The superblock is read-only, and ext4 has recorded errors.
 	case m.ext4Number(root, "errors_count") > 0:
 		return true
 	}

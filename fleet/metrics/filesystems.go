@@ -90,6 +90,7 @@ func (m *mountMeter) readSamples(ctx context.Context, volumes []volume) (r readi
 			switch {
 			case result.err == nil:
 				r.addUsage(v.mountPoint, result.usage)
+			// A mount that could be measured earlier is unreadable now, whatever the error is.
 			case measured[v.mountPoint]:
 				r.addLabelled(series.MountUnreadable, v.mountPoint, 1)
 			case errors.Is(result.err, errNoSize), errors.Is(result.err, fs.ErrNotExist):

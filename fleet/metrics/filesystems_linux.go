@@ -82,6 +82,7 @@ func (m mount) canFillUp() bool {
 	}
 
 	if m.isOnDisk() {
+		// A disk counts even if it is read-only, except for a read-only loop device.
 		return !readOnly || !strings.HasPrefix(m.source, "/dev/loop")
 	}
 	return m.point == "/" && !readOnly // the root of a container
