@@ -36,6 +36,9 @@ type Reading struct {
 // Otherwise Await returns an error whose text continues a sentence about the subject, as
 // Reading.Problem does. An error from check or ctx is returned at once, unchanged.
 func Await(ctx context.Context, limit, steady time.Duration, check func(context.Context) (Reading, error)) error {
+	// healthySince is the time of the first healthy reading since the subject last restarted. It is
+	// zero until then. A later problem does not reset it, because from then on the subject only has
+	// to answer.
 	var healthySince time.Time
 	for began := time.Now(); ; {
 		reading, err := check(ctx)
@@ -55,6 +58,8 @@ func Await(ctx context.Context, limit, steady time.Duration, check func(context.
 			return nil
 		case healthySince.IsZero() && pastLimit > 0:
 			return fmt.Errorf("%s within %d s", reading.Problem, limit/time.Second)
+		// The subject became healthy, but has not given the answer that is due after the steady
+		// period.
 		case pastLimit > 2*steady:
 			return errors.New("stopped answering")
 		case !retry.Pause(ctx, time.Second):
