@@ -71,8 +71,8 @@ func (w *Window) Check() error {
 // Around returns the last period that has begun by now, and the next period. Either can be the zero
 // Period.
 func (w *Window) Around(now time.Time) (last, next Period) {
-	// Find the latest opening, or else the first. The extra day in earliest covers any change of
-	// the clocks.
+	// Find the latest opening, or else the first. An opening is a wall-clock minute since 1970, and
+	// 0 means that there is none. The extra day in earliest covers any change of the clocks.
 	earliest := job.Minute(w.notBefore.Add(-w.duration - 24*time.Hour).In(w.zone))
 	minute := job.Minute(now.In(w.zone))
 	if w.notBefore.After(now) {
@@ -83,6 +83,8 @@ func (w *Window) Around(now time.Time) (last, next Period) {
 		opening = w.schedule.Next(minute)
 	}
 
+	// Walk forward through the openings, until one begins after now. job.When turns a wall-clock
+	// minute into a time.
 	for ; opening != 0; opening = w.schedule.Next(opening) {
 		start := job.When(opening, w.zone)
 		p := Period{start, start.Add(w.duration)}
