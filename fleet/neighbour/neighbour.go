@@ -55,6 +55,8 @@ func lanCards(interfaces []*fleetv1.NetworkInterface) (cards []Card) {
 		for _, text := range nic.GetAddresses() {
 			prefix, _ := netip.ParsePrefix(text)
 			isEthernet := len(mac) == 6 && !isContainerBridge
+			// An address counts as a LAN address only if its subnet has room for other machines,
+			// and is no wider than /8 for IPv4 or /32 for IPv6.
 			if isEthernet && prefix.Addr().IsGlobalUnicast() && !prefix.IsSingleIP() && prefix.Bits() >= prefix.Addr().BitLen()/4 {
 				cards = append(cards, Card{mac.String(), prefix})
 			}
@@ -104,6 +106,8 @@ func Find(sleeper Machine, interfaces []*fleetv1.NetworkInterface, members []Mac
 	for _, m := range members {
 		n := Neighbour{Machine: m}
 		inSubnet := false
+		// Collect the sleeper's cards that m can reach: at most MaxCards, and one address for each
+		// card. A private subnet counts only if both machines are at the same location.
 		for _, c := range cards {
 			if m.ID == sleeper.ID || len(n.Cards) == MaxCards || !m.isInSubnet(c) || slices.ContainsFunc(n.Cards, func(added Card) bool { return added.MAC == c.MAC }) {
 				continue
@@ -115,6 +119,7 @@ func Find(sleeper Machine, interfaces []*fleetv1.NetworkInterface, members []Mac
 		}
 
 		switch {
+		// A member outside the sleeper's subnets is not worth naming in the error.
 		case !inSubnet:
 		case len(n.Cards) == 0:
 			firstElsewhere = cmp.Or(firstElsewhere, m.Name)
@@ -127,6 +132,7 @@ func Find(sleeper Machine, interfaces []*fleetv1.NetworkInterface, members []Mac
 		}
 	}
 
+	// If no member was found, explain why by the member that came closest to qualifying.
 	subnet := cards[0].Address.Masked()
 	switch {
 	case len(found) > 0:
