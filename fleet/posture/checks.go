@@ -86,7 +86,8 @@ func checkFirewall(m machine) verdict {
 }
 
 // FiltersPackets reports whether a firewall drops any packets. Only then can its rules drift from
-// the accepted ones.
+// the accepted ones. OpenOver is set for a firewall that has rules, but still lets some connections
+// to unused ports in.
 func FiltersPackets(f *fleetv1.Firewall) bool { return f.GetEnabled() || f.GetOpenOver() != "" }
 
 func checkFirewallDrift(m machine) verdict {
@@ -111,7 +112,9 @@ func checkDiskEncryption(m machine) verdict {
 	return judgeFlag(m.DiskEncrypted, true, "the root file system is encrypted", "the root file system is not encrypted")
 }
 
-// lacksScanner reports whether the machine is known to have no virus scanner.
+// lacksScanner reports whether the machine is known to have no virus scanner. virusFindings is set
+// only if the machine reports on its scanner and could read that section, so the scanner is then
+// absent and not merely unknown.
 func (m machine) lacksScanner() bool { return m.GetAntivirus() == nil && m.virusFindings != nil }
 
 func checkVirusScanner(m machine) verdict {

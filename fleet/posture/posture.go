@@ -69,7 +69,7 @@ func (r rule) forWindows() rule {
 	return r
 }
 
-// forMacOS returns r with the section and manual fix that apply to isMacOS.
+// forMacOS returns r with the section and manual fix that apply to macOS.
 func (r rule) forMacOS() rule {
 	switch r.id {
 	case Firewall:
@@ -167,6 +167,8 @@ func Judge(s *fleetv1.DeviceSummary, now time.Time) []*fleetv1.PostureCheck {
 	var out []*fleetv1.PostureCheck
 	for _, r := range rulesFor(m.Inventory) {
 		v := r.judge(m)
+		// Stale data cannot prove that all is well, so the check becomes unknown. A failure stands
+		// even on stale data.
 		if reason := m.staleReason(s, r); reason != "" && (v.state == pass || v.state == notApplicable) {
 			v = verdictf(unknown, "%s", reason)
 		}
@@ -175,6 +177,7 @@ func Judge(s *fleetv1.DeviceSummary, now time.Time) []*fleetv1.PostureCheck {
 		switch {
 		case v == verdict{}:
 			check.State, check.Reason = unknown, unknownReason(s, r)
+		// Only a failure gets a hint.
 		case v.state != fail:
 		case isPrivate(m.Inventory):
 			check.Hint = "ask the machine's owner"
