@@ -113,6 +113,8 @@ func queueKeyOf(node identity.NodeID, polled *jobv1.Polled) identity.NodeID {
 // job is kept open so that the leader tries again.
 func (l *leader) canCallNow(m *machine, mem *jobMemory, now time.Time) bool {
 	q := l.queues[queueKeyOf(m.ID, m.polled)]
+	// A back-off no longer counts if the machine has come online again since its calls began to
+	// fail.
 	isBackingOff := q != nil && now.Before(q.retryAt) && !m.stateSince.After(q.failingSince)
 	if m.online && !isBackingOff {
 		return true
@@ -154,6 +156,7 @@ func (q *callQueue) nextBatch() []*call {
 	first := q.calls[0]
 	n := 1
 	fitsBatch := func(c *call) bool {
+		// Only a device of a device set waits in a queue that is not its own.
 		isInDeviceSet := c.queueKey != c.Node
 		isSameJob := c.Job == first.Job && c.stored == first.stored
 		isSameKind := c.kind == first.kind && c.isStatusQuery == first.isStatusQuery
@@ -232,6 +235,7 @@ func (d *Dispatcher) sendBatch(ctx context.Context, batch []*call) (states []*jo
 		states[0], err = d.cfg.Machines.Submit(ctx, first.destination(), requests[0])
 	}
 
+	// A machine that has been handed a run must report a state from scheduled to skipped.
 	stateless := func(r *jobv1.Result) bool {
 		return r.GetState() < jobv1.State_STATE_SCHEDULED || r.GetState() > jobv1.State_STATE_SKIPPED
 	}
@@ -242,11 +246,12 @@ func (d *Dispatcher) sendBatch(ctx context.Context, batch []*call) (states []*jo
 }
 
 // dequeueCalls removes the first count calls from a queue, and marks their jobs dirty.
-func (l *leader) dequeueCalls(node identity.NodeID, count int) {
-	q := l.queues[node]
+func (l *leader) dequeueCalls(queueKey identity.NodeID, count int) {
+	q := l.queues[queueKey]
 	for _, c := range q.calls[:count] {
 		delete(l.pending, jobOnNode{c.Job, c.Node})
 		l.dirty[c.Job] = true
+		// Let another poller have the device again, unless this one may have accepted the run.
 		if mem := l.open[c.Job]; mem != nil && mem.unconfirmedSince[c.Key].IsZero() {
 			delete(mem.offered, c.polled.GetDevice())
 		}
@@ -254,9 +259,9 @@ func (l *leader) dequeueCalls(node identity.NodeID, count int) {
 
 	q.calls = q.calls[count:]
 	if len(q.calls) > 0 {
-		l.ready = append(l.ready, node)
+		l.ready = append(l.ready, queueKey)
 	} else if q.failingSince.IsZero() {
-		delete(l.queues, node)
+		delete(l.queues, queueKey)
 	}
 }
 
@@ -267,6 +272,7 @@ func (l *leader) finishBatch(batch []*call, now time.Time) {
 	first := batch[0]
 	q := l.queues[first.queueKey]
 	mem := l.open[first.Job]
+	// If the job has been closed or has changed during the call, use a memory that is thrown away.
 	if mem == nil || mem.stored != first.stored {
 		mem = &jobMemory{}
 	}
@@ -280,15 +286,17 @@ func (l *leader) finishBatch(batch []*call, now time.Time) {
 		}
 		startsRun := c.kind == submit && !c.isStatusQuery
 		mayHaveStarted := startsRun && !errors.Is(c.err, ErrUnreached)
+		// Remember a submission that may have arrived, in case the job is cancelled; see
+		// noteUnanswered.
 		if noResponse && mayHaveStarted && !c.isRenewal {
 			ofJob := l.unanswered[c.Job]
 			setInMap(&ofJob, c.Node, c)
 			setInMap(&l.unanswered, c.Job, ofJob)
 		}
-		switch _, already := mem.unconfirmedSince[c.Key]; {
+		switch _, isAlreadyUnconfirmed := mem.unconfirmedSince[c.Key]; {
 		case !noResponse:
 			l.applyResponse(c, refused, mem, now)
-		case mayHaveStarted && c.stored.unconfirmedCountsAsRunning() && !already:
+		case mayHaveStarted && c.stored.unconfirmedCountsAsRunning() && !isAlreadyUnconfirmed:
 			setInMap(&mem.unconfirmedSince, c.Key, now)
 		}
 	}
@@ -330,6 +338,7 @@ func (l *leader) applyResponse(c *call, refused *RefusedError, mem *jobMemory, n
 	case c.kind == withdraw:
 		l.addNote(c.Key, c.priorResult, jobv1.Finding_FINDING_WITHDRAWN, &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: "the job was withdrawn from it", Polled: c.polled})
 	default: // a confirmed cancellation, which need not be sent again
+		// A year stands for never; see hasConfirmedCancellation.
 		setInMap(&mem.noResendUntil, c.Node, now.AddDate(1, 0, 0))
 		if c.priorResult != nil {
 			l.addNote(c.Key, c.priorResult, jobv1.Finding_FINDING_UNSPECIFIED, &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: reasonCancelled})

@@ -78,6 +78,7 @@ func (p jobPass) noteUnanswered() {
 
 // isInDoubt reports whether a result is one that noteUnanswered has written.
 func isInDoubt(e *results.Entry) bool {
+	// Other results with the finding "silent" have a final state.
 	return e.Finding == jobv1.Finding_FINDING_SILENT && !job.Over(e.State)
 }
 
@@ -98,6 +99,8 @@ func (p jobPass) settleDoubts(m *machine, runs []*results.Entry) {
 
 // hasConfirmedCancellation reports whether a machine has accepted the job's cancellation.
 func (m *jobMemory) hasConfirmedCancellation(node identity.NodeID, now time.Time) bool {
+	// noResendUntil also encodes the answer. A refusal sets it refusalRetry ahead, and only a
+	// confirmation sets it further.
 	return m.noResendUntil[node].Sub(now) > refusalRetry
 }
 

@@ -15,7 +15,7 @@ import (
 // lasting job never finishes by itself, and a row is a job's state on one machine.
 
 // hasLeftCustomer reports whether a member no longer belongs to the customer for whom the job lists
-// it.
+// it. A machine that runs no jobs has no signed customer to compare.
 func (j *storedJob) hasLeftCustomer(m *machine) bool {
 	return m.runsJobs && !job.Belongs(m.Customer, j.customers[m.ID])
 }
@@ -41,14 +41,14 @@ func (q *query) customerOf(v *jobView, m *machine, e *results.Entry) string {
 // customersOf returns the sorted codes of the customers that a job's scope names, or whose
 // machines are among its targets. It leaves out the customers that the reader may not be shown.
 func (q *query) customersOf(v *jobView, targets []*machine) []string {
-	labels := map[string]bool{}
+	customerLabels := map[string]bool{}
 	for _, label := range v.GetScope().GetCustomers() {
-		labels[label] = true
+		customerLabels[label] = true
 	}
 
 	add := func(m *machine, e *results.Entry) {
 		if (v.isOwner || q.reader.Has(m.textID)) && !q.isHidden(v, m, e) {
-			labels[q.customerOf(v, m, e)] = true
+			customerLabels[q.customerOf(v, m, e)] = true
 		}
 	}
 	hasRow := make(map[identity.NodeID]bool, len(v.rows))
@@ -63,7 +63,7 @@ func (q *query) customersOf(v *jobView, targets []*machine) []string {
 	}
 
 	var codes []string
-	for label := range labels {
+	for label := range customerLabels {
 		if label != "" && q.reader.HasCustomer(label) {
 			codes = append(codes, identity.CustomerCode(label))
 		}
@@ -83,6 +83,8 @@ func (q *query) isForCustomer(v *jobView, code string) bool {
 		return slices.Contains(v.GetProgress().GetCustomers(), identity.CustomerCode(code))
 	}
 
+	// The query is for one device: either the scope names the customer, or the device has a run for
+	// them.
 	named := slices.ContainsFunc(v.GetScope().GetCustomers(), func(label string) bool { return identity.SameCustomer(label, code) })
 	return q.reader.HasCustomer(code) && (named || len(q.rowsForCustomer(v, q.deviceHistory(v), code)) > 0)
 }

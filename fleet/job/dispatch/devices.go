@@ -52,30 +52,33 @@ func (d *Dispatcher) matchDevices(ctx context.Context, m *match, j *storedJob, m
 // current poller.
 func (p *progress) addDevices(offered map[string]*jobv1.Polled) {
 	// From the results, find the poller that each device stays with. The newest result wins.
-	accepted := make(map[string]target, len(p.resultsByNode))
+	settled := make(map[string]target, len(p.resultsByNode))
 	for id, runs := range p.resultsByNode {
 		if runs[0].Polled == nil {
 			continue
 		}
 
 		t := p.newTarget(p.mesh.targetByID(id, runs[0].Polled), asUnwanted)
+		// A device is also settled with its poller if the roll-out stopped before its turn, or if
+		// it has results of a job that is no longer in force.
 		stopped := t.current != nil && t.current.Finding == jobv1.Finding_FINDING_STOPPED
 		isFormerTarget := !p.inForce() && len(t.runs) > 0
 		if !t.hasAccepted() && !stopped && !isFormerTarget {
 			continue
 		}
-		if other, twice := accepted[t.textID]; !twice || other.runs[0].Time < t.runs[0].Time {
-			accepted[t.textID] = t
+		if other, twice := settled[t.textID]; !twice || other.runs[0].Time < t.runs[0].Time {
+			settled[t.textID] = t
 		}
 	}
 
-	// Add the devices that match now.
+	// Add the devices that match now. Each goes to the poller that it is settled with, or else to
+	// the poller that was offered its run, or else to its current poller.
 	for _, d := range p.match.devices {
 		device := d.polled.GetDevice()
-		t, isAccepted := accepted[device]
-		delete(accepted, device)
+		t, isSettled := settled[device]
+		delete(settled, device)
 		switch pendingOffer := offered[device]; {
-		case isAccepted && (!p.isRemediation() || t.ID == d.id):
+		case isSettled && (!p.isRemediation() || t.ID == d.id):
 			t.wanted = true
 		case pendingOffer != nil:
 			t = p.newTarget(p.mesh.targetByID(job.TargetOf(pendingOffer), pendingOffer), asWanted)
@@ -87,7 +90,7 @@ func (p *progress) addDevices(offered map[string]*jobv1.Polled) {
 
 	// Add the devices that no longer match, but have the job or have run it.
 	matching := len(p.targets)
-	for _, t := range accepted {
+	for _, t := range settled {
 		p.targets = append(p.targets, t)
 	}
 	slices.SortFunc(p.targets[matching:], func(a, b target) int { return strings.Compare(a.textID, b.textID) })
@@ -152,6 +155,9 @@ func (q *query) viewJobForList(ctx context.Context, ref jobRef) *jobView {
 	runs := q.cfg.Results.On(results.Job{ID: j.ID}, q.device)
 	ran := len(runs) > 0
 	hasFinished := ran && runs[0].Version == j.GetVersion() && job.Over(runs[0].State)
+	// A job that neither lists the requested device nor has run there is left out. The cached
+	// status is the owner's view, and only a finished run gives the device's row without the full
+	// computation.
 	switch {
 	case !q.device.IsZero() && !ran && !slices.Contains(j.targets, q.device):
 		return nil

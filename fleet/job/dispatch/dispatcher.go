@@ -253,6 +253,7 @@ func (mesh *meshView) targetByID(id identity.NodeID, polled *jobv1.Polled) *mach
 	p.textID = polled.GetDevice()
 	p.name = cmp.Or(mesh.roster.Machine(polled.GetDevice()).GetName(), polled.GetName())
 	p.tier = rollout.Device
+	// A device that has no poller at the moment (the zero ID) still counts as running jobs.
 	return &machine{Machine: job.Machine{ID: id}, presence: &p, runsJobs: poller.runsJobs || poller.ID.IsZero(), polled: polled}
 }
 
@@ -299,6 +300,7 @@ func (d *Dispatcher) matchScope(ctx context.Context, j *storedJob, mesh *meshVie
 
 	d.cacheMu.Lock()
 	defer d.cacheMu.Unlock()
+	// Drop the searches that no job has needed for a long time.
 	for text, old := range d.matches {
 		if now.Sub(old.until) > 10*matchTTL {
 			delete(d.matches, text)

@@ -27,6 +27,7 @@ func (p *progress) addKept(status *jobv1.Job) (rows []row) {
 
 		rows = append(rows, one)
 		countKept(status, one)
+		// A job is not done if one of its kept targets is not.
 		if one.state != jobv1.State_STATE_DONE && status.GetState() == jobv1.JobState_JOB_STATE_DONE {
 			status.State = jobv1.JobState_JOB_STATE_FAILED
 		}
@@ -43,6 +44,8 @@ func countKept(status *jobv1.Job, one row) {
 // addKeptOfDirect adds to a direct job the machines on which a version for more targets is done.
 // Controllers do not have such a job's targets, so they go by the numbers in its manifests.
 func (q *query) addKeptOfDirect(v *jobView, resultsByNode map[identity.NodeID][]*results.Entry) {
+	// wasWider says for each version whether it had more targets than the current one. Each
+	// version's manifest is read once, from one of its results.
 	wasWider := map[uint32]bool{v.GetVersion(): false}
 	for node, runs := range resultsByNode {
 		e := runs[0]
@@ -82,7 +85,8 @@ func (q *query) rowsOfRun(v *jobView, version uint32, run uint64) []row {
 	})
 }
 
-// pastRuns needs only the index of the results.
+// pastRuns sums up a job's past runs. It needs only the index of the results, and reads none of
+// them from disk.
 func (q *query) pastRuns(v *jobView) []*jobv1.PastRun {
 	outline := func(rows []row) (out []*jobv1.Result) {
 		for _, one := range rows {

@@ -69,6 +69,8 @@ func (p jobPass) advanceJob() {
 		return
 	}
 
+	// Keep the job open, so that it is evaluated again when the machines change, if it never
+	// finishes or if its signatures are not accepted yet.
 	p.mem.keepOpen = p.mem.keepOpen || job.Lasting(p.Manifest) || p.signatureErr != nil
 	if p.usesSearch() {
 		p.mem.wakeBy(p.match.until)
@@ -77,6 +79,8 @@ func (p jobPass) advanceJob() {
 		}
 	}
 
+	// Stay open for targets that may get the job later, and withdraw it from those that must not
+	// have it.
 	for _, t := range p.targets {
 		mayHaveJustJoined := !t.runsJobs && t.current == nil
 		p.mem.keepOpen = p.mem.keepOpen || mayHaveJustJoined
@@ -92,6 +96,8 @@ func (p jobPass) advanceJob() {
 		return // machines would refuse the job, as when it awaits approval
 	case p.isRemediation():
 		p.startRemediations()
+	// Hand nothing out in the first moments of a term, if the job is staged or older than the term;
+	// see catchUp.
 	case (p.Staged() || p.effectiveSince.Before(p.leader.termStart)) && p.now.Before(p.leader.termStart.Add(catchUp)):
 		p.mem.wakeBy(p.leader.termStart.Add(catchUp))
 	default:
@@ -118,16 +124,16 @@ func (p jobPass) withdrawEarlier() {
 		return
 	}
 
-	replaced := map[identity.NodeID]bool{}
+	getsThisVersion := map[identity.NodeID]bool{}
 	for _, t := range p.targets {
-		replaced[t.ID] = t.wanted || t.hasAccepted()
+		getsThisVersion[t.ID] = t.wanted || t.hasAccepted()
 	}
 
 	for node, runs := range p.resultsByNode {
 		i := slices.IndexFunc(runs, func(e *results.Entry) bool {
 			return e.Version < p.GetVersion() && (e.State == jobv1.State_STATE_SCHEDULED || e.Asleep)
 		})
-		if m := p.findMachine(node); i >= 0 && m.runsJobs && !replaced[node] {
+		if m := p.findMachine(node); i >= 0 && m.runsJobs && !getsThisVersion[node] {
 			p.leader.endJobOn(&call{kind: withdraw, Key: runs[i].Key, stored: p.storedJob, priorResult: runs[i]}, m, p.mem, p.now)
 		}
 	}
@@ -153,6 +159,8 @@ func (p jobPass) spreadCancellation() {
 	}
 	p.noteUnanswered()
 
+	// A machine may hold a cancelled version if its run is unfinished, or if the leader has only
+	// concluded the run's end from the machine's silence.
 	holds := func(e *results.Entry) bool {
 		return e.Version <= p.cancelledUpTo && (!job.Over(e.State) || e.Finding == jobv1.Finding_FINDING_SILENT)
 	}
@@ -230,6 +238,8 @@ func (p jobPass) checkOverdue(t target, e *results.Entry) {
 
 	reported := time.UnixMilli(e.Time)
 	running := e.State == jobv1.State_STATE_RUNNING
+	// A run that has not started is watched only while it can be submitted again. A self-timed
+	// job's hand-over stays scheduled, so it has no deadline.
 	if !running && !canResubmit {
 		return
 	}
@@ -250,6 +260,9 @@ func (p jobPass) checkOverdue(t target, e *results.Entry) {
 	}
 	deadline = laterOf(deadline, p.leader.termStart.Add(offlineTimeout))
 
+	// Once the deadline has passed, first wait for a call that is under way, or ask for the run's
+	// state. If that does not help, a running run has failed. A scheduled run counts as missed,
+	// unless the job waits for offline machines and has no stages that this would hold up.
 	switch {
 	case p.now.Before(deadline):
 		p.mem.wakeBy(deadline)
@@ -272,8 +285,8 @@ func (p jobPass) checkOverdue(t target, e *results.Entry) {
 // and whenever the machine has been offline. Nothing else would show that the machine has lost the
 // job.
 func (p jobPass) offerAgain(t target) {
-	known := laterOf(time.UnixMilli(t.current.Time), p.mem.renewed[t.ID])
-	if known.Before(laterOf(p.leader.termStart, t.stateSince)) && p.mayRun(t.ID) && p.leader.canCallNow(t.machine, p.mem, p.now) {
+	lastKnownToHave := laterOf(time.UnixMilli(t.current.Time), p.mem.renewed[t.ID])
+	if lastKnownToHave.Before(laterOf(p.leader.termStart, t.stateSince)) && p.mayRun(t.ID) && p.leader.canCallNow(t.machine, p.mem, p.now) {
 		p.leader.enqueueCall(&call{kind: submit, Key: t.current.Key, stored: p.storedJob, priorResult: t.current, isRenewal: true}, p.mem)
 	}
 }
@@ -300,6 +313,7 @@ func (p jobPass) advanceRollout() {
 	decision := rollout.Decide(p.GetTerms().GetRollout(), states, p.now)
 
 	p.mem.stopped = p.stopped || decision.Stopped != ""
+	// After a stop, the machines that are still queued are recorded as skipped.
 	if p.mem.stopped {
 		for i, t := range p.targets {
 			if states[i].State == jobv1.State_STATE_QUEUED && t.current == nil {
@@ -446,6 +460,7 @@ func (p jobPass) shouldRetry(t target) bool {
 
 	refusedAt := time.UnixMilli(e.Time)
 	denied := e.State == jobv1.State_STATE_DENIED
+	// The delay is firstRetry, quadrupled (shifted by two bits) for each refusal after the first.
 	retryAt := refusedAt.Add(min(firstRetry<<(2*min(max(p.mem.refusals[t.ID]-1, 0), 8)), maxRetry))
 	switch {
 	case denied && !p.mayRun(t.ID):
@@ -458,7 +473,9 @@ func (p jobPass) shouldRetry(t target) bool {
 		}
 	case !denied || refusedAt.Before(t.stateSince) || laterOf(retryAt, p.now).Sub(laterOf(p.effectiveSince, t.stateSince)) > offlineTimeout:
 		// A machine may lack the latest policy if the job is new, or if the machine has just come
-		// online. Any other refusal is final.
+		// online. So a denial is retried only within offlineTimeout of the later of those two
+		// times, and only if it is not older than the machine's last change of presence. Any other
+		// refusal is final.
 		return false
 	}
 

@@ -89,7 +89,7 @@ type storedJob struct {
 
 // buildJobSet decodes the documents. It reuses the unchanged jobs of the current set.
 func (d *Dispatcher) buildJobSet(sequence uint64, all iter.Seq[Document]) *jobSet {
-	b := &jobSet{sequence: sequence, byID: make(map[job.ID]*storedJob, len(d.jobSet.byID))}
+	set := &jobSet{sequence: sequence, byID: make(map[job.ID]*storedJob, len(d.jobSet.byID))}
 	for doc := range all {
 		id := parseID(doc.Name)
 		if id == (job.ID{}) {
@@ -102,8 +102,9 @@ func (d *Dispatcher) buildJobSet(sequence uint64, all iter.Seq[Document]) *jobSe
 			j = &storedJob{doc: doc, effectiveSince: doc.Job.Time}
 			j.decodeErr = j.decodeDocuments(d.cfg.Zone)
 			j.ID = id
-			// A leader that distrusts its clock backdates documents. The manifest's time is then
-			// better.
+			// A leader that distrusts its clock backdates documents. So if the manifest is more
+			// than a day newer than its document, and not far in the future, the manifest's time is
+			// used.
 			if created := time.UnixMilli(j.GetCreated()); created.Sub(j.effectiveSince) > 24*time.Hour && time.Until(created) < time.Hour {
 				j.effectiveSince = created
 			}
@@ -112,14 +113,14 @@ func (d *Dispatcher) buildJobSet(sequence uint64, all iter.Seq[Document]) *jobSe
 			}
 		}
 
-		b.byID[j.ID] = j
-		b.newestFirst = append(b.newestFirst, j)
+		set.byID[j.ID] = j
+		set.newestFirst = append(set.newestFirst, j)
 	}
 
-	slices.SortFunc(b.newestFirst, func(a, b *storedJob) int {
+	slices.SortFunc(set.newestFirst, func(a, b *storedJob) int {
 		return cmp.Or(b.doc.Job.Time.Compare(a.doc.Job.Time), bytes.Compare(a.ID[:], b.ID[:]))
 	})
-	return b
+	return set
 }
 
 // parseID parses a job's hexadecimal ID. It returns the zero ID if text is malformed.
@@ -169,6 +170,7 @@ func (j *storedJob) decodeDocuments(defaultZone *time.Location) error {
 		return err
 	}
 
+	// Add the second admin's approval to the manifest's signatures.
 	var approval warrenv1.Signature
 	if proto.Unmarshal(j.doc.Approval.Body, &approval) == nil && len(approval.GetKey()) > 0 {
 		withApproval := proto.CloneOf(j.statement)
@@ -181,13 +183,14 @@ func (j *storedJob) decodeDocuments(defaultZone *time.Location) error {
 		}
 	}
 
-	s := &warrenv1.Statement{}
-	c := &jobv1.Cancellation{}
-	if len(j.doc.Cancellation.Body) > 0 && proto.Unmarshal(j.doc.Cancellation.Body, s) == nil {
-		if _, err := identity.Open(s, identity.TypeJobCancellation, c); err == nil && bytes.Equal(c.GetId(), j.GetId()) {
-			j.cancellation = s
-			j.cancelledUpTo = c.GetVersion()
-			j.cancelled = c.GetVersion() >= j.GetVersion()
+	// Decode the cancellation, which may be for an earlier version only.
+	statement := &warrenv1.Statement{}
+	cancellation := &jobv1.Cancellation{}
+	if len(j.doc.Cancellation.Body) > 0 && proto.Unmarshal(j.doc.Cancellation.Body, statement) == nil {
+		if _, err := identity.Open(statement, identity.TypeJobCancellation, cancellation); err == nil && bytes.Equal(cancellation.GetId(), j.GetId()) {
+			j.cancellation = statement
+			j.cancelledUpTo = cancellation.GetVersion()
+			j.cancelled = cancellation.GetVersion() >= j.GetVersion()
 		}
 	}
 	return nil

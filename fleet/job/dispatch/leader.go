@@ -150,7 +150,8 @@ func (d *Dispatcher) Lead(ctx context.Context) {
 			alertsWanted <- struct{}{}
 		}
 
-		// During a pause, ignore changes and wake at its end.
+		// During a pause, ignore changes and wake at its end. resultsChanged is nil if the pass
+		// above was skipped for a pause.
 		wake := l.wake
 		if time.Now().Before(nextPass) || resultsChanged == nil {
 			wake = nextPass
@@ -185,6 +186,7 @@ func (l *leader) markDirtyJobs(now time.Time) {
 	if now.Before(l.refreshed) { // the clock was set back, so jobs may be due sooner or in force again
 		l.jobSet = &jobSet{}
 	}
+	// Round(0) drops the monotonic reading, so that the comparison above uses the wall clock.
 	l.refreshed = now.Round(0)
 
 	// Listing the machines is expensive, and they may change many times a second.

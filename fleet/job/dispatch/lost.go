@@ -50,6 +50,7 @@ func (l *leader) withdrawUnknown(resultsByNode map[identity.NodeID][]*results.En
 		if !holds || !m.runsJobs {
 			continue
 		}
+		// Wait for confirmLead after first noticing the unknown version.
 		if mem.withdrawFrom.IsZero() {
 			mem.withdrawFrom = now.Add(confirmLead)
 		}
@@ -74,6 +75,8 @@ func findHeldRun(runs []*results.Entry) (key results.Key, result *results.Entry,
 		}
 	}
 
+	// Otherwise the machine holds the job if it has run it since the last result of the hand-over
+	// (run 0).
 	key = newest.Key
 	key.Run = 0
 	result = findEntry(runs, key)

@@ -86,6 +86,8 @@ func (d *Dispatcher) computeProgress(ctx context.Context, j *storedJob, mesh *me
 	if scope.GetAgentless() {
 		p.addDevices(offered)
 	}
+	// A machine is a target of a scope if it matches now or has accepted the job. Once the job is
+	// no longer in force nothing matches, and the machines with results remain.
 	for i := 0; scope != nil && !scope.GetAgentless() && i < len(mesh.order); i++ {
 		m := mesh.order[i]
 		isInScope := p.inForce() && m.In(scope)
@@ -194,6 +196,9 @@ func (p *progress) resultKey(t target, run uint64) results.Key {
 
 // rolloutState converts the target to an input of rollout.Decide.
 func (t target) rolloutState() rollout.Machine {
+	// A target that a crisis holds back is queued and offline, so the roll-out waits for it. An
+	// unfinished result counts only while its machine still runs jobs. A target that the job no
+	// longer applies to counts as denied.
 	switch {
 	case t.isHeldByCrisis():
 		return rollout.Machine{State: jobv1.State_STATE_QUEUED, Tier: t.tier}
@@ -231,6 +236,8 @@ func (p *progress) buildRow(t target) (row, bool) {
 		e = t.runs[0]
 	}
 
+	// Derive the row from that result. The first case that fits wins, and a row is skipped unless
+	// its case sets another state.
 	r := row{machine: t.machine, state: jobv1.State_STATE_SKIPPED}
 	isWithdrawn := e != nil && e.Finding == jobv1.Finding_FINDING_WITHDRAWN
 	hasNotRun := e == nil || e.State == jobv1.State_STATE_SCHEDULED || isWithdrawn
@@ -286,6 +293,8 @@ func (p *progress) withKeyRefusal(r row) row {
 	}
 
 	reason := members.KeyRefusal(p.author.Name, r.ID, p.GetUser())
+	// A machine that already has the job, and whose version of warren ignores the keys, will run it
+	// all the same.
 	if reason != "" && (r.entry == nil || !members.IgnoresKeys(r.ID)) {
 		r.state = jobv1.State_STATE_DENIED
 		r.reason = reason
@@ -308,19 +317,21 @@ func (p *progress) targetMachines() []*machine {
 // buildStatus returns the fields of a job that are not in its manifest, such as state and counts,
 // and the rows of its targets.
 func (p *progress) buildStatus() (*jobv1.Job, []row) {
-	out := &jobv1.Job{Summary: p.summary, Counts: map[string]uint32{}, Targets: uint32(len(p.targets))}
+	status := &jobv1.Job{Summary: p.summary, Counts: map[string]uint32{}, Targets: uint32(len(p.targets))}
 	var rows []row
 	states := make([]rollout.Machine, len(p.targets))
 	counts := map[jobv1.State]int{}
 	offline := 0
 	asleep := 0
 
+	// Build and count the rows. The status counts the states that are shown, and counts has the
+	// states without key refusals, from which the job's own state is derived.
 	for i, t := range p.targets {
 		states[i] = t.rolloutState()
 		if r, ok := p.buildRow(t); ok {
 			shown := p.withKeyRefusal(r)
 			rows = append(rows, shown)
-			out.Counts[job.Word(shown.state)]++
+			status.Counts[job.Word(shown.state)]++
 			counts[r.state]++
 			if !job.Over(r.state) && t.offline {
 				offline++
@@ -332,30 +343,31 @@ func (p *progress) buildStatus() (*jobv1.Job, []row) {
 	}
 
 	decision := rollout.Decide(p.GetTerms().GetRollout(), states, p.now)
-	out.Ring = uint32(decision.Ring)
-	out.Rings = uint32(decision.Rings)
+	status.Ring = uint32(decision.Ring)
+	status.Rings = uint32(decision.Rings)
 	if p.stopped && decision.Stopped == "" {
 		decision.Stopped = stoppedEarlier
 	}
 
-	out.State, out.Reason = p.overallState(counts, offline, decision)
+	status.State, status.Reason = p.overallState(counts, offline, decision)
+	// A job whose only running commands wait for sleeping devices is shown as waiting.
 	allRunsSleep := asleep > 0 && asleep == counts[jobv1.State_STATE_RUNNING]
 	isRolloutIdle := len(decision.Start) == 0 && decision.Stopped == ""
-	if out.GetState() == jobv1.JobState_JOB_STATE_RUNNING && allRunsSleep && isRolloutIdle {
-		out.State = jobv1.JobState_JOB_STATE_WAITING
-		out.Reason = fmt.Sprintf("%d of its devices cannot take the command now, as when they sleep", asleep)
+	if status.GetState() == jobv1.JobState_JOB_STATE_RUNNING && allRunsSleep && isRolloutIdle {
+		status.State = jobv1.JobState_JOB_STATE_WAITING
+		status.Reason = fmt.Sprintf("%d of its devices cannot take the command now, as when they sleep", asleep)
 	}
-	p.explainCrisis(out, counts[jobv1.State_STATE_RUNNING] > 0)
-	rows = append(rows, p.addKept(out)...)
+	p.explainCrisis(status, counts[jobv1.State_STATE_RUNNING] > 0)
+	rows = append(rows, p.addKept(status)...)
 
 	next := p.nextDue()
 	if p.inForce() && !decision.Wake.IsZero() {
 		next = decision.Wake
 	}
-	if !next.IsZero() && !Ended(out.GetState()) {
-		out.Next = next.UnixMilli()
+	if !next.IsZero() && !Ended(status.GetState()) {
+		status.Next = next.UnixMilli()
 	}
-	return out, rows
+	return status, rows
 }
 
 // stoppedEarlier is the reason of a stopped roll-out whose failed runs have since reported success.
@@ -367,7 +379,8 @@ func Ended(s jobv1.JobState) bool { return s >= jobv1.JobState_JOB_STATE_DONE }
 // Orphaned is the reason of a job that has stopped only because its author is gone.
 const Orphaned = "its author is no longer a technician"
 
-// overallState derives the job's state, and the reason for it, from the counts of its rows.
+// overallState derives the job's state, and the reason for it, from the counts of its rows. offline
+// is the number of unfinished rows whose machines are offline. The first case that fits wins.
 func (p *progress) overallState(counts map[jobv1.State]int, offline int, decision rollout.Decision) (jobv1.JobState, string) {
 	lasting := job.Lasting(p.Manifest)
 	running := counts[jobv1.State_STATE_RUNNING]

@@ -103,11 +103,13 @@ func (p jobPass) startRemediations() {
 // according to the leader's memory or to the stored results.
 func (p jobPass) isRemedied(t target, a *fleetv1.Alert) bool {
 	future := p.now.Add(time.Hour).UnixMilli()
+	// A run's number is the start of the firing that it was for, so a stored run is for this firing
+	// if its number is at most SameFiring before this start.
 	return p.mem.remedied[a.GetId()] == a.GetSince() || slices.ContainsFunc(t.runs, func(e *results.Entry) bool {
-		at := int64(e.Run)
-		if at > future { // the run numbers continue from a clock that was ahead
-			at = e.Time
+		firingStart := int64(e.Run)
+		if firingStart > future { // the run numbers continue from a clock that was ahead
+			firingStart = e.Time
 		}
-		return e.Alert == a.GetId() && at >= a.GetSince()-SameFiring.Milliseconds() && at <= future
+		return e.Alert == a.GetId() && firingStart >= a.GetSince()-SameFiring.Milliseconds() && firingStart <= future
 	})
 }

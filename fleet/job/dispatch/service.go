@@ -57,7 +57,8 @@ type query struct {
 }
 
 func (s Service) newQuery(ctx context.Context, device string) (*query, error) {
-	// 069cf475 asks for these fields, and takes a controller without them for too old.
+	// A node that was built from commit 069cf475 asks for these fields, and takes a controller
+	// without them for too old.
 	response := &jobv1.StoredJobs{ExtendedSchedules: true, ManyDevices: true, WithCustomers: true}
 	q := &query{Dispatcher: s.Dispatcher, now: time.Now(), response: response, outputBudget: maxOutput}
 	q.mesh = s.currentMesh()
@@ -73,6 +74,7 @@ func (s Service) newQuery(ctx context.Context, device string) (*query, error) {
 	q.jobSet = s.currentJobs()
 
 	var err error
+	// Only the ID of a device without an agent names a source.
 	if isAgentless := fleet.SourceOf(device) != ""; isAgentless {
 		q.polled = device
 	} else if device != "" {
@@ -224,6 +226,7 @@ func (q *query) viewJob(ctx context.Context, ref jobRef) *jobView {
 		isRequested := q.device.IsZero() || m.ID == q.device
 		return isReadable && isRequested && !q.isHidden(v, m, nil)
 	}
+	// Without a visible machine, only an owner who has not asked for one device is shown the job.
 	if !slices.ContainsFunc(concerned, visible) && (!v.isOwner || !q.device.IsZero()) {
 		return nil
 	}
@@ -403,6 +406,8 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 			continue
 		}
 
+		// The cheaper view of a large job has at most one row, which is too few to filter by alert
+		// or customer.
 		buildView := q.viewJobForList
 		q.resolveDevice(ref)
 		if remediations || req.GetCustomer() != "" {
@@ -470,6 +475,7 @@ func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.Stor
 			return nil, err
 		}
 		v.Signed.Manifest = j.statement
+		// A request with a limit asks for no targets.
 		if req.GetLimit() > 0 {
 			v.Signed.Targets = nil
 			v.Signed.Packed = nil
@@ -528,6 +534,8 @@ func (q *query) findJob(ctx context.Context, nameOrID string) (jobRef, *jobView,
 			if !matches(ref) {
 				continue
 			}
+			// Take the first visible match. For a name, a job that has not ended displaces one that
+			// has, and further ended jobs are ignored. Any other second match is ambiguous.
 			switch v := q.viewJob(ctx, ref); {
 			case v == nil, byName && v.hasHiddenCustomer:
 				continue // the job, or its name, is hidden from the reader

@@ -54,6 +54,8 @@ func (s *surveys) claimDue(m *machine) *survey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	// A survey is due if the machine is online and has not been asked since it came online, or if a
+	// failed survey's retry time has come.
 	switch last := s.latest[m.ID]; {
 	case !m.online:
 		return nil
