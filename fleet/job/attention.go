@@ -34,8 +34,9 @@ func IsFailure(s jobv1.State) bool {
 	return s == jobv1.State_STATE_FAILED || s == jobv1.State_STATE_DENIED
 }
 
-// mayHaveRunSince goes by a direct job's creation. A job that controllers hold can run until it
-// expires, and a lasting one has no expiry.
+// mayHaveRunSince reports whether a job can have run at or after a time. A direct job, which its
+// author's node hands out at once, goes by its creation. A job that controllers hold can run until
+// it expires, and one that never finishes by itself may have no expiry (0).
 func mayHaveRunSince(timing Timing, since int64) bool {
 	if timing.GetDirect() {
 		return timing.GetCreated() >= since

@@ -26,6 +26,8 @@ func parseCron(every string) (s cron.Schedule, err error) {
 		return s, nil
 	}
 
+	// The plain parser has failed. Try the extended syntax, which has weekdays of the month such as
+	// 2#2 and 6L.
 	if fields := strings.Fields(every); len(fields) == cronFields {
 		weekdays := strings.Split(strings.ToUpper(fields[weekdayField]), ",")
 		for i, word := range weekdays {
@@ -65,6 +67,8 @@ func CheckNewCron(every string) error {
 		return invalidf("%q has a * within a list, which crontab plans differently: write the * alone, or list the days", every)
 	}
 
+	// crontab needs both fields to match, and warren only one. Suggest a schedule that is
+	// unambiguous.
 	withDays := func(day, weekday string) string {
 		return strings.Join([]string{fields[0], fields[1], day, fields[3], weekday}, " ")
 	}
@@ -84,10 +88,12 @@ func nthWeekdays(spec *cron.SpecSchedule) string {
 
 	var words []string
 	for week := range 5 {
-		days := uint64(0x7f) << (7*week + 1) & (1<<32 - 1)
-		if chosen := spec.Dom & days; chosen == 0 {
+		// Dom has one bit for each day of the month, from bit 1 to bit 31. Take the seven bits of
+		// this week.
+		weekDays := uint64(0x7f) << (7*week + 1) & (1<<32 - 1)
+		if chosen := spec.Dom & weekDays; chosen == 0 {
 			continue
-		} else if chosen != days {
+		} else if chosen != weekDays {
 			return ""
 		}
 

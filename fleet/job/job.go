@@ -118,6 +118,7 @@ func (d Draft) Sign(key ed25519.PrivateKey) (*Job, error) {
 	}
 
 	j, err := Open(signed)
+	// Attach the earlier versions that have targets which this version lacks; see Job.Kept.
 	if err == nil && d.Continues != nil {
 		before := d.Continues.Signed
 		_, signed.Earlier = j.findKept(append([]*jobv1.SignedJob{before}, before.GetEarlier()...))
@@ -261,6 +262,7 @@ func Open(s *jobv1.SignedJob) (j *Job, err error) {
 	}
 
 	j.tree = newTree(j.leaves)
+	// The targets must be free of duplicates, and match the signed count and root.
 	if len(j.indexByNode) != len(j.Targets) || len(j.Targets) != int(j.GetTargetCount()) || !bytes.Equal(j.tree.rootHash(), j.GetTargetsRoot()) {
 		return nil, invalidf("the targets are not those that were signed")
 	}

@@ -27,6 +27,7 @@ func LanguageOf(s *jobv1.Script) Language {
 	firstLine := strings.ToLower(strings.TrimSpace(string(line)))
 
 	if command, hasShebang := strings.CutPrefix(firstLine, "#!"); hasShebang && command != "" {
+		// Find the interpreter, which may follow "env" or "env -S". The line is in lower case.
 		for word := range strings.FieldsSeq(command) {
 			switch strings.TrimSuffix(path.Base(word), ".exe") {
 			case "env", "-s":

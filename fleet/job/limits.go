@@ -91,6 +91,7 @@ func checkManifest(m *jobv1.Manifest) error {
 		return invalidf("the manifest is incomplete")
 	case !bytes.Equal(m.GetId(), deriveID(m)):
 		return invalidf("the job's id is not one of its author's")
+	// A job must have exactly one of the two, and a list needs the root of its tree.
 	case isListed == (m.GetScope() != nil) || lacksRoot:
 		return invalidf("a job needs either listed targets or a scope")
 	case m.GetTargetCount() > MaxTargets:

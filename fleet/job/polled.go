@@ -112,6 +112,8 @@ func PollerOf(p *jobv1.Polled) (id identity.NodeID) {
 // ValidPolled reports whether p is well formed.
 func ValidPolled(p *jobv1.Polled) bool {
 	const maxDeviceName = 253
+	// A well-formed ID of such a device names its source. identity.Unknown finds fields that this
+	// version does not know.
 	return fleet.SourceOf(p.GetDevice()) != "" && len(p.GetPoller()) == len(identity.NodeID{}) &&
 		identity.ValidText(p.GetName(), maxDeviceName) && !identity.Unknown(p.ProtoReflect())
 }

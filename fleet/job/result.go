@@ -106,6 +106,8 @@ func Summary(w *jobv1.Work) string {
 func quoteWord(word string) string {
 	quoted := strconv.Quote(word)
 	backslashes := strings.Count(word, `\`)
+	// Quoting adds the two quotes, and at least one byte for each escape. So if escapes equals
+	// backslashes, nothing else needs one.
 	escapes := len(quoted) - len(word) - 2
 
 	switch {

@@ -15,6 +15,7 @@ import (
 )
 
 // A person who approves a job has to see all of it, although its proposer may want to hide a part.
+// This file turns a proposed job into lines of text in which nothing can be hidden.
 
 // maxBlanks is the longest run of spaces and tabs that is shown as it is. A longer one could push text out of sight.
 const maxBlanks = 40

@@ -109,6 +109,8 @@ func (s Schedule) Next(after uint64) uint64 {
 		return 0
 	}
 
+	// The library returns the first run after a time. If the schedule starts later (s.at), ask from
+	// the minute before that start.
 	next := s.every.Next(wallClock(max(after+1, s.at) - 1))
 	if next.IsZero() {
 		return 0

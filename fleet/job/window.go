@@ -34,6 +34,8 @@ func parseWindow(text string) (*window, error) {
 	}
 
 	minuteOfDay := func(t time.Time) uint64 { return uint64(t.Hour()*60 + t.Minute()) }
+	// The length is from 1 minute to a whole day: the window may close after midnight, and equal
+	// times mean 24 hours.
 	w := &window{opens: minuteOfDay(opens), length: (minuteOfDay(closes)+minutesPerDay-minuteOfDay(opens)-1)%minutesPerDay + 1}
 
 	days := fields[:len(fields)-1]
@@ -70,6 +72,7 @@ func parseWeekday(name string) int {
 // nextOpenMinute returns the first wall-clock minute, at or after minute, in which the window is
 // open.
 func (w *window) nextOpenMinute(minute uint64) uint64 {
+	// Begin with the day before, whose window may still be open after midnight.
 	for day := max(minute/minutesPerDay, 1) - 1; ; day++ {
 		if opens := day*minutesPerDay + w.opens; w.days[wallClock(opens).Weekday()] && minute < opens+w.length {
 			return max(minute, opens)
