@@ -26,19 +26,19 @@ func (s clientService) List(ctx context.Context, req *gatewayv1.ListClientsReque
 		return nil, err
 	}
 
-	var listed []trust.Device
+	var clients []trust.Device
 	for _, d := range presence.ClientsIn(log) {
 		if gateway, _ := log.Device(d.Client.Gateway); req.GetSite() == "" || trust.SiteLabel(gateway.Site) == trust.SiteLabel(site) {
-			listed = append(listed, d)
+			clients = append(clients, d)
 		}
 	}
 
 	out := &gatewayv1.ListClientsResponse{}
 	reports := presence.ClientReports{}
 	if !req.GetRecordsOnly() {
-		reports = s.sites.AskAbout(ctx, listed)
+		reports = s.sites.AskAbout(ctx, clients)
 	}
-	for _, d := range listed {
+	for _, d := range clients {
 		out.Clients = append(out.Clients, describeClient(log, d, reports))
 	}
 	return out, nil

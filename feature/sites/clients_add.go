@@ -149,10 +149,14 @@ func (st *Sites) prepareClient(ctx context.Context, c pendingClient) (out *gatew
 			out, err = gateway.Prepare(ctx, &gatewayv1.PrepareClientRequest{Wireguard: c.key.PublicKey().Bytes()})
 			return err
 		})
+		// Stop on success, or if the gateway cannot open its UDP port. Any other error is retried.
 		return err == nil || fault.Of(err).Reason == "port"
 	})
 
 	if err != nil {
+		// Pass on the gateway's own refusals: it cannot open its port ("port"), it has not heard
+		// yet that it is a gateway ("early"), or it denies the request. Any other error counts as
+		// no answer.
 		if cause := fault.Of(err); cause.Reason == "port" || cause.Reason == "early" || cause.Kind == fault.Denied {
 			return nil, fault.New(cause.Kind, "gateway %q cannot take the client: %s", name, cause.Message).Try("%s", cause.Hint).Because(cause.Reason)
 		}
@@ -217,5 +221,7 @@ func (c pendingClient) draftRecords(log *trust.Log, adminKey ed25519.PrivateKey)
 	if after, err = a.Sign(log, adminKey); err != nil {
 		return a, nil, err
 	}
+	// Mistaken returns an error if the client's name could be mistaken for that of another machine,
+	// a route, a host or an exit.
 	return a, after, after.Mistaken(c.nodeID())
 }

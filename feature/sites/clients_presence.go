@@ -50,6 +50,7 @@ func (st *Sites) AskAbout(ctx context.Context, clients []trust.Device) presence.
 			mu.Lock()
 			defer mu.Unlock()
 			for _, client := range clientIDs {
+				// The entry is nil if the gateway has answered but has no tunnel for the client.
 				out[client] = tunnelByClient[string(client[:])]
 			}
 			return nil
@@ -74,6 +75,9 @@ func (st *Sites) PingClient(ctx context.Context, d trust.Device) (presence.Path,
 	// The policy has to let this machine reach the client, and the gateway has to be online.
 	if gateway.ID != st.machine.ID {
 		peer, err := st.peers.Peer(ctx, gateway)
+		// The policy forbids it if it denies the gateway as a peer, or does not route the client's
+		// address to the gateway. NotMet returns the error for a machine that this one may not
+		// reach.
 		if !gateway.Revoked && (fault.KindOf(err) == fault.Denied || err == nil && !slices.Contains(peer.AllowedIPs, netip.PrefixFrom(d.IPv4, 32))) {
 			return presence.Path{}, st.peers.NotMet(d)
 		}
@@ -92,6 +96,7 @@ func (st *Sites) PingClient(ctx context.Context, d trust.Device) (presence.Path,
 			path.Pong.RTT = rtt
 			return path, nil
 		}
+		// Wait out the attempt's time, so that an immediate error does not make the loop spin.
 		<-attemptCtx.Done()
 		cancel()
 	}

@@ -27,6 +27,7 @@ const maxClientRoutes = 32
 func (c pendingClient) buildResponse(now view.Now) (*gatewayv1.AddClientResponse, error) {
 	log := now.Log
 	d, _ := log.Device(c.nodeID())
+	// The nil report makes the new client's state "never" rather than unknown.
 	out := &gatewayv1.AddClientResponse{Client: describeClient(log.Unfiltered(), d, presence.ClientReports{d.ID: nil})}
 	out.Endpoint, out.Warnings = c.chooseEndpoint()
 
@@ -38,6 +39,8 @@ func (c pendingClient) buildResponse(now view.Now) (*gatewayv1.AddClientResponse
 	if c.req.GetDns() || c.req.GetExit() {
 		profile.DNS = c.gateway.IPv4
 	}
+	// A client that uses the exit sends everything into the tunnel. Any other client sends only the
+	// packets for the mesh and its LANs.
 	if !c.req.GetExit() {
 		routes := clientRoutes(log.Sites(), log.VirtualPools(), trust.SiteLabel(c.gateway.Site), out.GetEndpoint())
 		if extra := len(routes) - maxClientRoutes; extra > 0 {
@@ -94,6 +97,7 @@ func clientRoutes(sites []trust.Site, pools []netip.Prefix, ownSiteLabel, endpoi
 			for _, p := range lans.Routed(route) {
 				covers := func(pool netip.Prefix) bool { return pool.Contains(p.Addr()) && pool.Bits() <= p.Bits() }
 				switch {
+				// Leave out a prefix that contains the endpoint, or that a pool already covers.
 				case p.Contains(endpointAddr.Addr()) || slices.ContainsFunc(pools, covers):
 				case site.Label == ownSiteLabel || p == route.Virtual:
 					preferred = append(preferred, p)
@@ -112,6 +116,8 @@ func (c pendingClient) missingGrant(now view.Now) string {
 	members, _ := policy.Members(now.Log, time.Now())
 	compiled := policy.Compile(now.Policy, members)
 
+	// Suggest the exit if the client was added for it and may not use it. Otherwise suggest the
+	// site's first route, or the gateway itself if there is no route.
 	dst := c.gateway.Name
 	switch site, _ := now.Log.Site(c.gateway.Site); {
 	case c.req.GetExit() && site.Exit != nil && !compiled.MayExit(c.nodeID(), site.Exit.Name):

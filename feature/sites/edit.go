@@ -20,7 +20,8 @@ import (
 	"warren/node/view"
 )
 
-// Edit implements SiteService.
+// Edit implements SiteService. It drafts an amendment of the trust log, previews its effect for the
+// response, and has it signed unless the request is a dry run or changes nothing.
 func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (*gatewayv1.EditSiteResponse, error) {
 	st := s.sites
 	_, key, err := st.caller.Admin(ctx)
@@ -31,39 +32,41 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 		return nil, err
 	}
 
-	var out *gatewayv1.EditSiteResponse
+	var response *gatewayv1.EditSiteResponse
 	var dependents []records.Dependent
 	_, err = st.records.Amend(ctx, key, func(now view.Now) (records.Amendment, error) {
 		e := &siteEdit{log: now.Log, req: req, loopback: st.machine.Options.Loopback}
 		if now.Policy.HasBoundaries() {
-			e.sites = records.SitesOf(now.Log)
+			e.siteOwners = records.SitesOf(now.Log)
 			e.isUsedByOthers = func(name, code string) bool { return st.records.OthersHave(ctx, name, code, true) }
 		}
 
-		a, err := e.draftAmendment()
+		amendment, err := e.draftAmendment()
 		if err != nil {
-			return a, err
+			return amendment, err
 		}
-		// Shown is the digest that a dry run returned.
+		// Shown is the digest of the site that a dry run returned. If the digest differs now, the
+		// admin has confirmed the edit for an outdated site.
 		if req.GetShown() != "" && req.GetShown() != e.siteDigest() {
-			return a, documents.Overtaken("somebody else has changed the site %q meanwhile", e.site.Name)
+			return amendment, documents.Overtaken("somebody else has changed the site %q meanwhile", e.site.Name)
 		}
-		after, err := a.Preview(now.Log)
+		after, err := amendment.Preview(now.Log)
 		if err != nil {
-			return a, err
+			return amendment, err
 		}
 
+		// For a rename, find the settings that refer to the site by its old name.
 		if e.newName != "" {
 			if dependents, err = st.records.Dependents(ctx, records.SiteRename(now.Log, after, e.site.Label, e.newName)); err != nil {
-				return a, err
+				return amendment, err
 			}
 		}
 
 		// An empty amendment signs nothing.
-		if out = st.describeEdit(now, after, e); req.GetDryRun() || !out.GetChanged() {
+		if response = st.describeEdit(now, after, e); req.GetDryRun() || !response.GetChanged() {
 			return records.Amendment{}, nil
 		}
-		return a, nil
+		return amendment, nil
 	})
 
 	// After a rename, update the settings that refer to the site by name.
@@ -73,7 +76,7 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 	if err != nil {
 		return nil, err
 	}
-	return out, nil
+	return response, nil
 }
 
 // siteEdit turns one EditSiteRequest into an amendment of the trust log.
@@ -82,9 +85,11 @@ type siteEdit struct {
 	req *gatewayv1.EditSiteRequest
 	// loopback is true if the node runs with --loopback.
 	loopback bool
-	// sites maps a site's label to its customer. isUsedByOthers reports whether a name is in use
-	// only outside the customer with that code. Both are nil until the mesh has customers.
-	sites          records.Sites
+	// siteOwners maps the label of each site that has members to the site's name and its customer's
+	// code. It serves only to find out whose a site is; the sites' records, with their routes,
+	// hosts and exits, are in log.Sites(). isUsedByOthers reports whether a name is in use only
+	// outside the customer with that code. Both are nil unless the policy separates customers.
+	siteOwners     records.Sites
 	isUsedByOthers func(name, code string) bool
 
 	// site is the site that the request refers to, as it is before the edit. It may have no record.
@@ -203,6 +208,7 @@ func suggestedGrant(s trust.Site, change *warrenv1.SiteChange, rules *policy.Com
 
 	for _, added := range change.GetHosts() {
 		h, _ := s.Host(added.GetName())
+		// A grant on the route that contains the host covers the host too.
 		if r, routed := s.RouteOf(h.Address); !isGranted(h.Name) && (!routed || !isGranted(r.Name)) {
 			return grant(h.Name, allRights)
 		}

@@ -32,8 +32,8 @@ func lookUpSite(log *trust.Log, name string) (s trust.Site, found bool) {
 }
 
 // chooseSiteForAdding sets e.site to the site that gets a new route, host or exit. That is the site
-// that the request names, or else the only site for which fits is true, or else the only site with
-// a gateway. fits may be nil.
+// that the request names, directly or by its gateway, or else the only site for which fits is true,
+// or else the only site with a gateway. fits may be nil.
 func (e *siteEdit) chooseSiteForAdding(fits func(trust.Site) bool) error {
 	if e.req.GetGateway() != "" {
 		return e.chooseNamedGatewaySite()
@@ -64,6 +64,7 @@ func (e *siteEdit) chooseSiteForAdding(fits func(trust.Site) bool) error {
 // noSuchSiteError returns the error for an unknown site. Its hint lists the sites that exist.
 func (e *siteEdit) noSuchSiteError(name string) error {
 	var labels []string
+	// The log has records only for some sites. The others exist only because members name them.
 	for _, s := range e.log.Sites() {
 		labels = append(labels, s.Label)
 	}
@@ -110,7 +111,8 @@ func (e *siteEdit) chooseSiteByName(name string) error {
 	return nil
 }
 
-// matchingSites returns the sites for which matches is true, and none if matches is nil.
+// matchingSites returns the sites that have a record and for which matches is true. It returns none
+// if matches is nil.
 func (e *siteEdit) matchingSites(matches func(trust.Site) bool) []trust.Site {
 	return slices.DeleteFunc(e.log.Sites(), func(s trust.Site) bool { return matches == nil || !matches(s) })
 }
@@ -139,6 +141,7 @@ func (e *siteEdit) chooseOnlyGatewaySite() error {
 	var withoutSite []trust.Device
 	for d := range e.log.Devices() {
 		switch {
+		// Only gateways that are not revoked count.
 		case d.Revoked || !d.IsGateway():
 		case d.Site == "":
 			withoutSite = append(withoutSite, d)
@@ -151,6 +154,8 @@ func (e *siteEdit) chooseOnlyGatewaySite() error {
 	switch labels = slices.Compact(labels); {
 	case len(labels) > 1:
 		return ambiguousSiteError(labels)
+	// At most one site has gateways here, so at least one of the candidates is a gateway without a
+	// site.
 	case len(labels)+len(withoutSite) > 1:
 		return fault.New(fault.Invalid, "this mesh has more than one gateway").Try("again with --gateway %s, or another", withoutSite[0].Name)
 	case len(labels) == 1:
@@ -179,14 +184,16 @@ func (e *siteEdit) chooseNamedGatewaySite() error {
 // that the request names, or else a site that is named after the gateway.
 func (e *siteEdit) chooseSiteOf(d trust.Device) error {
 	requested := strings.TrimSpace(e.req.GetSite())
-	// A customer's gateway can join only a site of that customer, so any other name gets the
-	// customer's prefix.
-	if code := identity.CustomerCode(d.Customer); e.sites != nil && code != "" && d.Site == "" {
-		if e.sites[trust.SiteLabel(requested)].Customer != code {
+	// If the policy separates customers (siteOwners is nil otherwise), a customer's gateway can
+	// join only a site of that customer. So any other name gets the customer's prefix, as in
+	// "acme/Paris".
+	if code := identity.CustomerCode(d.Customer); e.siteOwners != nil && code != "" && d.Site == "" {
+		if e.siteOwners[trust.SiteLabel(requested)].Customer != code {
 			requested = identity.CustomerSite(code, cmp.Or(requested, d.Name))
 		}
 	}
 
+	// The site need not exist yet, because a gateway without a site may start a new one.
 	e.site, _ = lookUpSite(e.log, cmp.Or(d.Site, requested, d.Name))
 	if requested != "" && trust.SiteLabel(requested) != e.site.Label {
 		return fault.New(fault.Invalid, "%s is a gateway of site %q, not of %.130q", d.Name, d.Site, requested).Try("either --site or --gateway")
@@ -197,8 +204,14 @@ func (e *siteEdit) chooseSiteOf(d trust.Device) error {
 	return nil
 }
 
-// storedSiteName returns the name of the request's site as the records spell it. If several
-// customers have a site of that name, the customer of the request's gateway decides.
+// storedSiteName expands the site name in the request, such as "Paris", to the name under which a
+// customer's site is stored, such as "acme/Paris". A name that needs no expansion is returned
+// unchanged.
+//
+// If the request names no gateway, all sites are searched, and a short name that several customers
+// use is an error, unless it is also a site's full name. If the request names a gateway, the name
+// is compared only with that gateway's own site. Any other name is left for chooseSiteOf, which
+// refuses it or, if the gateway has no site yet, puts the gateway there.
 func storedSiteName(log *trust.Log, req *gatewayv1.EditSiteRequest) (string, error) {
 	if req.GetGateway() == "" {
 		return records.FindSite(log.Unfiltered(), req.GetSite())

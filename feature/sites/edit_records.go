@@ -105,6 +105,7 @@ func (e *siteEdit) addRoutes(want *gatewayv1.Route) error {
 // routeRecord returns the record of the route for p. The fields that want does not set keep their
 // values if the route exists, and get defaults if it is new.
 func (e *siteEdit) routeRecord(log *trust.Log, p netip.Prefix, want *gatewayv1.Route) (*warrenv1.RouteRecord, error) {
+	// RouteOf may find a wider route that contains p. Then p is a new route all the same.
 	existing, _ := e.site.RouteOf(p.Addr())
 	if existing.Prefix != p {
 		existing = trust.Route{Name: e.defaultName("lan")}
@@ -211,6 +212,8 @@ func (e *siteEdit) adoptHost(want *gatewayv1.Host) error {
 		return fault.New(fault.Invalid, "%.60q is not a host's MAC address", want.GetMac()).Try("one like 00:11:22:aa:bb:cc")
 	}
 
+	// If the request names no site, the host goes to the site that routes its address, or that
+	// already has a host of this name at this address.
 	err = e.chooseSiteForAdding(func(s trust.Site) bool {
 		_, routed := s.RouteOf(lanAddress(s, a))
 		h, _ := s.Host(want.GetName())
@@ -222,7 +225,7 @@ func (e *siteEdit) adoptHost(want *gatewayv1.Host) error {
 
 	name := want.GetName()
 	// A name that is in use outside the site's customer gets the customer's code as a suffix.
-	if code := e.sites[e.site.Label].Customer; code != "" && e.isUsedByOthers(name, code) {
+	if code := e.siteOwners[e.site.Label].Customer; code != "" && e.isUsedByOthers(name, code) {
 		name = identity.Suffixed(name, "-"+code)
 	}
 

@@ -20,7 +20,9 @@ func (e *siteEdit) renameSite(name string) error {
 		return err
 	}
 
-	if code := e.sites[e.site.Label].Customer; code != "" {
+	// A customer's site gets the customer's prefix exactly once, whether or not the admin has typed
+	// it.
+	if code := e.siteOwners[e.site.Label].Customer; code != "" {
 		name = identity.CustomerSite(code, identity.ShortSite(name, code))
 	}
 	e.newName = name
@@ -33,6 +35,7 @@ func (e *siteEdit) renameSite(name string) error {
 			e.memberChanges = append(e.memberChanges, &warrenv1.MemberChange{Node: d.ID[:], Site: &name})
 		}
 	}
+	// A site that exists only through its members has no record to rename.
 	if _, recorded := e.log.Site(e.site.Label); recorded && e.site.Name != name {
 		e.siteChange = &warrenv1.SiteChange{Rename: &name}
 	}

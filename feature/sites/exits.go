@@ -51,6 +51,7 @@ func (s routingService) UseExit(ctx context.Context, req *gatewayv1.UseExitReque
 		return nil, err
 	}
 	site, _ := x.log.Site(name)
+	// The request names no site with an exit, so try it as the name of an exit.
 	if site.Exit == nil {
 		site = x.siteOfExit(req.GetSite())
 	}

@@ -82,6 +82,8 @@ func (st *Sites) findBlockedPorts(ctx context.Context) ([]portProbe, error) {
 
 	var blocked []portProbe
 	for i, p := range probes {
+		// A refusal points to the firewall only if a program listens on the port, because a closed
+		// port refuses too.
 		if results[i] == mesh.ProbeDropped || results[i] == mesh.ProbeRefused && p.listening {
 			blocked = append(blocked, p)
 		}

@@ -67,15 +67,18 @@ func UndoForwarding(ctx context.Context, dir platform.Dir) error {
 // prevent it.
 func (st *Sites) checkForwarding() (works bool, troubles []problem.Problem) {
 	p := st.machine.Plan().Gateway
+	// A machine that serves neither a LAN nor an exit has nothing to forward.
 	if len(p.Routes)+len(p.Exit) == 0 {
 		return true, nil
 	}
+	// MayBe fails if this operating system cannot be a gateway.
 	if f := fault.Of(platform.MayBe(trust.RoleGateway)); f != nil {
 		return false, []problem.Problem{{
 			Code: problem.ForwardingFailed, Severity: problem.Critical, Target: problem.Here, Args: []string{f.Message}, Summary: f.Message, Hint: f.Hint,
 		}}
 	}
 
+	// In userspace mode the kernel does not forward, so it has nothing to check.
 	if st.subnet == nil {
 		return true, nil
 	}

@@ -60,6 +60,7 @@ func (st *Sites) probeHost(ctx context.Context, h *directory.Host, routine bool)
 	errs := make([]error, len(h.Gateways))
 	hosts.Poll(ctx, len(probes), func(ctx context.Context, i int) (answered, enough bool) {
 		probes[i], errs[i] = st.probeThrough(ctx, h.Gateways[i], h, routine)
+		// If the first gateway reaches the host, no other result can win, so the poll ends at once.
 		return errs[i] == nil, i == 0 && probes[i].hostAnswers
 	})
 
@@ -109,6 +110,7 @@ func (st *Sites) FollowHost(ctx context.Context, gateway trust.Device, id string
 			return nil
 		}
 		h, _ := st.devices.Host(id)
+		// Without a second gateway there is nothing to change to.
 		if h == nil || len(h.Gateways) < 2 {
 			continue
 		}

@@ -27,6 +27,7 @@ func (st *Sites) PingHost(ctx context.Context, h *directory.Host, count uint32, 
 			probe.rtt, err = st.echoHost(ctx, h, st.machine.Options.RefuseRoutes)
 			probe.hostAnswers = true
 		}
+		// A deadline that passes after the first result ends the series, and is not an error.
 		if err != nil && sent > 1 && isPastDeadline(ctx) {
 			return nil
 		}
@@ -60,7 +61,8 @@ func isPastDeadline(ctx context.Context) bool {
 func (st *Sites) echoHost(ctx context.Context, h *directory.Host, refusesRoutes bool) (time.Duration, error) {
 	self, _ := st.machine.Trust().Device(st.machine.ID)
 	explainHint := client.ExplainCommand(self.Name, h.String(), "icmp", "")
-	// No packet can reach a host outside the routes, so the hint asks about the verb instead.
+	// A host outside the site's routes has no virtual address, and no packet can reach it. So the
+	// hint asks about the verb "ping" instead.
 	if t, ok := st.machine.Trust().TechnicianOfNode(st.machine.ID); ok && !t.Revoked && !h.Virtual.IsValid() {
 		explainHint = client.ExplainCommand(t.Name, h.String(), "ping", "")
 	}

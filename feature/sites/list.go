@@ -206,6 +206,7 @@ func (st *Sites) fillGatewayState(ctx context.Context, sight presence.Sight, d t
 		out.State = presence.StateExpired
 		return nil
 	}
+	// The policy does not let this machine connect to the gateway.
 	if !sight.Meets(d.ID) {
 		out.State = presence.StateNoAccess
 		return nil
@@ -240,6 +241,8 @@ func (st *Sites) fillGatewayState(ctx context.Context, sight presence.Sight, d t
 // that fail to reach a route. reportedReach is in the order of site.Gateways.
 func assignRoutes(site *gatewayv1.Site, reportedReach []map[string]gatewayv1.Reach) {
 	for _, r := range site.Routes {
+		// The values of Reach rise from unspecified through lost and quiet to good. A gateway that
+		// has not reported on the route has the lowest value.
 		best := gatewayv1.Reach_REACH_LOST
 		for i, g := range site.Gateways {
 			if reportedReach[i][r.Virtual] > best {

@@ -33,13 +33,15 @@ func (st *Sites) reachPart() host.Part {
 // mode, the public address and the troubles.
 func (st *Sites) ownState(details bool) *gatewayv1.State {
 	log := st.machine.Trust()
-	// Members have to choose between gateways only if the site has several.
+	// Members have to choose between gateways only if the site has several. RecordDemand then makes
+	// the monitor also probe the LANs that have no probe addresses.
 	if self, _ := log.Device(st.machine.ID); len(log.Gateways(trust.SiteLabel(self.Site))) > 1 {
 		st.lanMonitor.RecordDemand()
 	}
 
 	out, results := &gatewayv1.State{}, st.lanMonitor.Results()
 	works, troubles := st.checkForwarding()
+	// A gateway that cannot forward reports no networks, so that members choose another gateway.
 	if works {
 		for _, r := range results {
 			out.Networks = append(out.Networks, &gatewayv1.NetworkState{Id: r.Virtual.String(), Reach: r.Reach})
