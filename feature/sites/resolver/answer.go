@@ -71,6 +71,7 @@ func parseQuestion(p *dns.Parser) (q dns.Question, edns *dns.ResourceHeader, err
 		return q, nil, errors.New("more than one question")
 	}
 
+	// Skip to the additional records, and search them for the EDNS record, whose type is OPT.
 	for err = errors.Join(p.SkipAllAnswers(), p.SkipAllAuthorities()); err == nil; err = p.SkipAdditional() {
 		if h, err := p.AdditionalHeader(); err == nil && h.Type == dns.TypeOPT {
 			return q, &h, nil

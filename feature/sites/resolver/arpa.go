@@ -58,6 +58,8 @@ func reverseZones(p netip.Prefix) (zones []string) {
 		}
 	}
 
+	// The labels before the last are fixed. The last label takes every value that the prefix's
+	// remaining bits allow, and each value is one zone.
 	lastLabel := (p.Bits() - 1) / labelBits
 	for _, d := range digits[:lastLabel] {
 		parent = "." + strconv.FormatInt(int64(d), base) + parent

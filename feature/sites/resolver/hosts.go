@@ -93,6 +93,7 @@ func replaceBlocks(text, block []byte, match func(domain, node string) bool) []b
 	var hasEndMark bool // that block still has its end mark
 
 	for line := range bytes.Lines(text) {
+		// text keeps only the lines that follow, so that the end mark can be looked for in them.
 		text = text[len(line):]
 		trimmed := bytes.TrimSpace(line)
 		if rest, ok := bytes.CutPrefix(trimmed, []byte(beginMark)); ok {

@@ -93,6 +93,8 @@ func replaceFile(f *os.File, text []byte) error {
 	if err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BASIC_STATS, &st); err != nil {
 		return err
 	}
+	// A rename cannot replace a mount point, would separate the file from its other hard links, and
+	// must not replace a special file.
 	if st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 || st.Nlink > 1 || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return fmt.Errorf("%s cannot be replaced", path)
 	}

@@ -95,6 +95,7 @@ func NewPublisher(cfg Config, log trust.Shown) *Publisher {
 // Apply hands the current trust log to Run. It does not block.
 func (p *Publisher) Apply(log trust.Shown) {
 	previous := p.log.Swap(&log)
+	// Wake Run if the log has changed, or if the last attempt is old enough to be repeated.
 	if s := p.state.Load(); *previous != log || s != nil && time.Since(s.attemptedAt) >= recheckInterval {
 		select {
 		case p.wake <- struct{}{}:
@@ -162,6 +163,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		case <-p.wake:
 		case <-nextRetry:
+		// systemd-resolved has started or stopped, or the connection to D-Bus has closed.
 		case _, open := <-p.resolved.changed:
 			if !open {
 				p.resolved.close()
@@ -183,6 +185,8 @@ func (p *Publisher) publishNames(ctx context.Context) bool {
 	}
 
 	var err error
+	// Use systemd-resolved if it is requested, or if the choice is free and the system uses it.
+	// Only a free choice falls back to the hosts file.
 	if p.cfg.Want == Resolved || p.cfg.Want != Hosts && usesResolvedStub(p.cfg.ResolvConf) {
 		if err = p.configureSplitDNS(ctx, log, self.IPv4); err == nil {
 			p.removeHostsBlock()
@@ -201,6 +205,7 @@ func (p *Publisher) publishNames(ctx context.Context) bool {
 		return false
 	}
 	p.setState(State{Resolver: Hosts})
+	// err is still set if systemd-resolved was tried and failed, so that Run tries it again.
 	return err == nil
 }
 
