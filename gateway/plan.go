@@ -48,6 +48,7 @@ func Translate(a netip.Addr, to netip.Prefix) netip.Addr {
 	out := a.AsSlice()
 	base := to.Addr().AsSlice()
 	for i := range out {
+		// hostMask has the bits of byte i that lie beyond the prefix's length.
 		hostMask := byte(0xff) >> min(8, max(0, to.Bits()-8*i))
 		out[i] = base[i]&^hostMask | out[i]&hostMask
 	}
