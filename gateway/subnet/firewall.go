@@ -65,6 +65,8 @@ type traffic struct {
 // findBlocks traces a packet from the tunnel, and its answer, through each forward chain of the
 // table. It returns a Block for every chain that drops either packet.
 func (t *table) findBlocks(forwarded traffic) []Block {
+	// A table that handles none of the served address families cannot block anything. The family
+	// "inet" handles both IPv4 and IPv6.
 	if !slices.ContainsFunc(allFamilies(), func(f family) bool {
 		return len(f.filterPrefixes(forwarded.served)) > 0 && (t.family == "inet" || t.family == string(f))
 	}) {
@@ -160,11 +162,15 @@ func (p packet) matches(r rule) bool {
 	}
 
 	switch {
+	// The rule is for other interfaces, or only for answers while p is not one, or for no ordinary
+	// connection.
 	case !matchesInterface(tunnelSide, p.tunnel), !matchesInterface(lanSide, p.interfaces...), r.established && !p.isAnswer, r.irrelevant:
 		return false
 	case r.verdict == "drop" || r.verdict == "return":
 		return r.matchesAll(p.isAnswer)
 	}
+	// A rule that names the tunnel, or names no addresses, applies. Any other rule applies only if
+	// its addresses overlap the LANs or the overlay.
 	return len(tunnelSide) > 0 || len(r.addresses) == 0 || slices.ContainsFunc(r.addresses, func(a netip.Prefix) bool {
 		return slices.ContainsFunc(p.networks, a.Overlaps)
 	})

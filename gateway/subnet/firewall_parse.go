@@ -25,6 +25,7 @@ func parseNft(text string) []*table {
 		case words[0] == "chain" && len(words) > 1 && t != nil:
 			chainName = words[1]
 			t.chains[chainName] = &chain{}
+		// A closing brace ends the chain, and lines outside chains are skipped.
 		case words[0] == "}" || chainName == "":
 			chainName = ""
 		case words[0] == "type":
@@ -78,11 +79,15 @@ func parseRule(words []string) rule {
 
 	for len(words) > 0 && r.verdict == "" {
 		switch word := nextWord(); word {
+		// These words add no condition by themselves.
 		case "counter", "log", "meta", "ct", "ip", "ip6":
+		// A standard target is left for the next round, which reads it as the verdict. Any other
+		// target is taken for a chain.
 		case "-j":
 			if len(words) > 0 && !slices.Contains([]string{"ACCEPT", "DROP", "REJECT", "RETURN"}, words[0]) {
 				r.verdict, r.target = "jump", nextWord()
 			}
+		// The argument of these words does not affect which packets match.
 		case "prefix", "-m", "--comment":
 			nextWord()
 		case "iifname", "iif", "-i":
@@ -104,6 +109,7 @@ func parseRule(words []string) rule {
 				states = "established"
 				r.verdict = "accept"
 			}
+			// A rule that leaves out new connections matters only if it matches established ones.
 			if !strings.Contains(states, "new") {
 				r.established = strings.Contains(states, "established")
 				r.irrelevant = r.irrelevant || !r.established
@@ -117,6 +123,7 @@ func parseRule(words []string) rule {
 			r.conditional = true
 		case "accept", "ACCEPT", "return", "RETURN":
 			r.verdict = strings.ToLower(word)
+		// A verdict map is not parsed. It gets the benefit of the doubt, and counts as accepting.
 		case "vmap":
 			r.verdict = "accept"
 		case "drop", "DROP", "reject", "REJECT":

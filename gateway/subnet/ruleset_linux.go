@@ -132,6 +132,7 @@ func rulesetScript(tunnel string, plan *kernelPlan, host topology, owned ownedFo
 func expandLine(line string, common, sets map[string]string) string {
 	complete := true
 	line = os.Expand(strings.ReplaceAll(line, "IP ", "$family "), func(name string) string {
+		// Each name is in at most one of the two maps.
 		value := common[name] + sets[name]
 		complete = complete && value != ""
 		return value

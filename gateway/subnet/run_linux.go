@@ -27,6 +27,8 @@ const (
 // its changes.
 func (f *Forwarder) Run(ctx context.Context) error {
 	k := &kernelState{cfg: f.cfg, sysctls: readJournal(f.cfg)}
+	// Each round undoes all earlier changes, waits for a plan that serves something, and follows
+	// the plans until one is empty again.
 	for {
 		f.status.Store(&Status{})
 		if err := k.undoChanges(context.WithoutCancel(ctx)); err != nil {
@@ -136,6 +138,8 @@ func (k *kernelState) converge(ctx context.Context, plan *kernelPlan) ([]Block, 
 			return nil, errors.Join(fmt.Errorf("load the rules: %w", err), k.sysctls.turnOff())
 		}
 		k.rules = rules
+		// Our own load has raised the generation by one. Any further rise is another program's
+		// change.
 		k.generation = generation + 1
 		k.otherTables = nftTables(ctx)
 	}

@@ -12,9 +12,10 @@ import (
 	"warren/internal/disk"
 )
 
-// switches controls the forwarding sysctls. It turns them on in such a way that the "default"
-// sysctls stay 0. When Docker, libvirt or an admin turns forwarding on, those become 1 too. From
-// then on forwarding belongs to that other party, and warren neither restricts it nor turns it off.
+// switches controls the forwarding sysctls. It turns them on in such a way that the machine-wide
+// sysctls, "all" for IPv4 and "default" for both families, stay 0. When Docker, libvirt or an admin
+// turns forwarding on, those become 1 too. From then on forwarding belongs to that other party, and
+// warren neither restricts it nor turns it off.
 type switches struct {
 	cfg   Config
 	owned ownedForwarding

@@ -114,6 +114,7 @@ func (t topology) attachedNetworks() []netip.Prefix {
 
 	var out []netip.Prefix
 	for _, r := range t.routes {
+		// If no uplink is known, any IPv4 network may be the provider's.
 		isProviderNetwork := r.to.Addr().Is4() && (len(uplinks) == 0 || slices.Contains(uplinks, r.device))
 		if r.onLink && r.to.Bits() >= minNetworkBits && !isProviderNetwork {
 			out = append(out, r.to)
