@@ -51,12 +51,14 @@ func (c candidate) mayReplace(current candidate, now time.Time) bool {
 type choice struct {
 	gateway               identity.NodeID
 	lastUsed, lastChanged time.Time
-	holdTime              time.Duration
+	// holdTime is how long a preferred gateway must be steady before it gets the network back.
+	holdTime time.Duration
 }
 
 // chooseGateway returns the gateway to use now, and remembers it. The candidates are in the order
 // of preference.
 func (c *choice) chooseGateway(candidates []candidate, now time.Time) identity.NodeID {
+	// If no gateway has been chosen yet, or the chosen one is gone, start from the most preferred.
 	currentIndex := max(0, slices.IndexFunc(candidates, func(g candidate) bool { return g.id == c.gateway }))
 	current := candidates[currentIndex]
 	c.gateway = current.id
@@ -72,6 +74,7 @@ func (c *choice) chooseGateway(candidates []candidate, now time.Time) identity.N
 		}
 	}
 	if best.id != current.id {
+		// Each fail-over doubles the hold time, but after a long calm it starts again from minHold.
 		if now.Sub(c.lastChanged) > maxHold {
 			c.holdTime = 0
 		}

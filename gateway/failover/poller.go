@@ -66,10 +66,12 @@ func (p *poller) recordAnswer(networks map[string]gatewayv1.Reach, now time.Time
 	defer p.mu.Unlock()
 
 	previous := p.networks
+	// After a silence the earlier answers no longer count, so every reach starts anew.
 	if !now.Before(p.silentAt) {
 		previous = nil
 		p.answeringSince = now
 	}
+	// A gateway that is polled less often gets that much more time for its next answer.
 	p.lastAnswer, p.silentAt = now, now.Add(p.interval-pollInterval+silenceTimeout)
 
 	p.networks = make(map[string]reportedReach, len(networks))
@@ -84,11 +86,15 @@ func (p *poller) recordAnswer(networks map[string]gatewayv1.Reach, now time.Time
 func (p *poller) candidateFor(network string, now time.Time) candidate {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// The gateway has fallen silent, or has never answered. In the latter case it is pending until
+	// silentAt.
 	if !now.Before(p.silentAt) || p.lastAnswer.IsZero() {
 		return candidate{id: p.id, reportedReach: reportedReach{reach: reachSilent}, pending: now.Before(p.silentAt)}
 	}
 	return candidate{
 		id: p.id, reportedReach: p.networks[network],
+		// The gateway is online if it has missed no poll and has been answering for at least
+		// silenceTimeout.
 		online: now.Sub(p.lastAnswer) < pollInterval*3/2 && now.Sub(p.answeringSince) >= silenceTimeout,
 	}
 }

@@ -91,6 +91,8 @@ func (s *Selector) Run(ctx context.Context) error {
 			firstUse     <-chan struct{}
 		)
 		s.chooseGateways(ctx, time.Now())
+		// While gateways are polled, decide at regular intervals. Otherwise sleep until a network
+		// is used.
 		if len(s.pollers) > 0 {
 			nextDecision = time.After(decideEvery)
 		} else {
@@ -160,6 +162,8 @@ func (s *Selector) activeNetworks(now time.Time) map[string][]identity.NodeID {
 
 // syncPollers keeps one poller running for each gateway of the active networks.
 func (s *Selector) syncPollers(ctx context.Context, active map[string][]identity.NodeID) {
+	// A gateway is polled at the short interval if it shares any of its networks with another
+	// gateway.
 	intervals := map[identity.NodeID]time.Duration{}
 	for _, gateways := range active {
 		for _, g := range gateways {
@@ -171,6 +175,8 @@ func (s *Selector) syncPollers(ctx context.Context, active map[string][]identity
 		}
 	}
 
+	// Stop the pollers whose interval has changed, and those that are no longer needed and so have
+	// no interval.
 	for g, p := range s.pollers {
 		if intervals[g] != p.interval {
 			p.stop()
