@@ -49,9 +49,12 @@ type round struct {
 // routingFault is the result of findRoutingFault for the LAN.
 func (l *lan) checkReach(ctx context.Context, r round, route gateway.Route, routingFault Cause) (gatewayv1.Reach, Cause) {
 	switch {
+	// Without a carrier the LAN is lost. Without a route of its own it is lost too, unless probe
+	// addresses can show that the default route leads there.
 	case routingFault == NoCarrier, routingFault == NoRoute && len(route.Probes) == 0:
 		return gatewayv1.Reach_REACH_LOST, routingFault
 	case len(route.Probes) > 0:
+		// Only the probe addresses count, so forget any other host that answered earlier.
 		if !slices.Contains(route.Probes, l.lastResponder) {
 			l.lastResponder = netip.Addr{}
 		}
@@ -60,6 +63,7 @@ func (l *lan) checkReach(ctx context.Context, r round, route gateway.Route, rout
 			return gatewayv1.Reach_REACH_LOST, NoAnswer
 		}
 	case r.inDemand:
+		// There are no probe addresses, so try the adopted hosts and the neighbours in the LAN.
 		hosts := slices.Clone(route.Hosts)
 		for _, a := range r.neighbours() {
 			if route.Prefix.Contains(a) {

@@ -148,6 +148,7 @@ func (m *Monitor) checkAll(ctx context.Context, lans []*lan, inDemand bool) {
 			m.mu.Lock()
 			route := l.route
 			m.mu.Unlock()
+			// Apply has already marked a LAN on loopback as not reached.
 			if route.Prefix.Addr().IsLoopback() {
 				return nil
 			}
