@@ -59,6 +59,8 @@ func (d Dialer) Ping(ctx context.Context, to netip.Addr) error {
 func (d Dialer) resolveTarget(dialled netip.Addr) (netip.Addr, error) {
 	p := d.Plan()
 	a := lanAddress(p, dialled)
+	// An address outside the LANs is dialled as it is if the exit covers it, unless it is in a
+	// network that this machine is attached to.
 	if !a.IsValid() && slices.ContainsFunc(p.Exit, func(r netip.Prefix) bool { return r.Contains(dialled) }) && !isAttached(dialled) {
 		a = dialled
 	}
