@@ -21,6 +21,8 @@ func SystemTable() map[netip.Addr][6]byte {
 	seen := macTable{}
 	for _, m := range messages {
 		const stateOffset = 8 // in struct ndmsg
+		// Skip anything but complete neighbour entries, and the entries that need no ARP
+		// (NUD_NOARP), such as those of multicast addresses.
 		if m.Header.Type != unix.RTM_NEWNEIGH || len(m.Data) < unix.SizeofNdMsg || binary.NativeEndian.Uint16(m.Data[stateOffset:])&unix.NUD_NOARP != 0 {
 			continue
 		}
