@@ -158,6 +158,8 @@ func (f *forwarder) resolveUpstream(ctx context.Context, message, refusal []byte
 		}
 
 		reply, err := queryResolver(ctx, "udp", resolver, message)
+		// Try the next resolver if this one has failed. Do so too if the reply is truncated and the
+		// client already uses TCP, because that client has no way to ask for the rest.
 		if h, _ := new(dnsmessage.Parser).Start(reply); err != nil || overTCP && h.Truncated {
 			continue
 		}
@@ -165,6 +167,8 @@ func (f *forwarder) resolveUpstream(ctx context.Context, message, refusal []byte
 			return reply
 		}
 
+		// The reply does not fit into a datagram. A truncated reply makes the client ask again over
+		// TCP.
 		fallback.RCode = dnsmessage.RCodeSuccess
 		fallback.Truncated = true
 		break

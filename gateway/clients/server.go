@@ -123,6 +123,8 @@ func (s *Server) Run(ctx context.Context) error {
 			reservationEnd = time.After(reservationTime)
 		}
 
+		// With clients the port has to be open, and needs no reservation. Without clients it is
+		// closed, unless it is still reserved.
 		var err error
 		if len(s.roster.Load().byKey) > 0 {
 			reservationEnd = nil

@@ -59,6 +59,8 @@ func (w *window) tryAcquire(buffer uintptr, stalled bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
+	// If the window is full, a new buffer has to wait. But if the packets seem to have been
+	// dropped, or a reset is due anyway, all slots are freed instead.
 	if len(w.inFlight) >= windowSize && !w.inFlight[buffer] {
 		if dropped := stalled && w.leaving == 0; !dropped && time.Since(w.lastReset) < resetInterval {
 			return false

@@ -75,6 +75,8 @@ func (w *wireGuard) syncPeers() error {
 
 	want := w.roster().byKey
 	for peer, value := range w.clientByPeer.Range {
+		// Apply makes a new client value when a client changes, so comparing the pointers finds
+		// both the removed and the changed clients.
 		if c, _ := value.(*client); want[c.WireGuard] != c {
 			w.device.RemovePeer(c.WireGuard)
 			w.clientByPeer.Delete(peer)
@@ -113,6 +115,7 @@ func (w *wireGuard) observeLog(format string, args ...any) {
 	if len(args) == 0 {
 		return
 	}
+	// The messages of interest have the client's peer as their first argument.
 	peer, _ := args[0].(*device.Peer)
 	value, _ := w.clientByPeer.Load(peer)
 	c, ok := value.(*client)
