@@ -136,6 +136,7 @@ func (p *Phone) Receive(timeout time.Duration) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+		// Skip keepalives, which are empty, and messages that cannot be decrypted.
 		if packet, _ := p.receive.Open(nil, nonceFor(message[8:16]), message[16:], nil); len(packet) > 0 {
 			return packet, nil
 		}
