@@ -38,6 +38,7 @@ func (s service) Change(ctx context.Context, req *crisisv1.ChangeCrisisRequest) 
 	if err != nil {
 		return nil, err
 	}
+	// old is the crisis that is in force, or nil if there is none.
 	old := stored.InForce()
 
 	// A new crisis for one customer needs a valid customer.
@@ -46,6 +47,8 @@ func (s service) Change(ctx context.Context, req *crisisv1.ChangeCrisisRequest) 
 			return nil, err
 		}
 	}
+	// A request that ends a crisis, or only changes which jobs are essential, needs an existing
+	// crisis.
 	onlyEditsLists := req.GetReason() == "" && req.GetUntil() == 0 && len(req.GetEssential())+len(req.GetHeld()) > 0
 	if old == nil && (req.GetEnd() || onlyEditsLists) {
 		return nil, fault.New(fault.NotFound, "there is no crisis for %s", scope).Try("warren crisis")
@@ -56,21 +59,22 @@ func (s service) Change(ctx context.Context, req *crisisv1.ChangeCrisisRequest) 
 	described := old
 	writer.Draft.Deleted = req.GetEnd()
 	if !req.GetEnd() {
-		d, err := c.applyRequest(ctx, declarationOf(old), req, stored.Now)
+		declaration, err := c.applyRequest(ctx, declarationOf(old), req, stored.Now)
 		if err != nil {
 			return nil, err
 		}
-		if writer.Draft.Body, err = proto.Marshal(d); err != nil {
+		if writer.Draft.Body, err = proto.Marshal(declaration); err != nil {
 			return nil, err
 		}
-		writer.Draft.Expires = time.UnixMilli(d.GetUntil())
-		described = &fleetv1.DocumentVersion{Customer: draft.Customer, Author: writer.Author.Name, Body: writer.Draft.Body, Expires: d.GetUntil()}
+		writer.Draft.Expires = time.UnixMilli(declaration.GetUntil())
+		described = &fleetv1.DocumentVersion{Customer: draft.Customer, Author: writer.Author.Name, Body: writer.Draft.Body, Expires: declaration.GetUntil()}
 	}
 	out, err := c.describeCrisis(ctx, described)
 	if err != nil {
 		return nil, err
 	}
 
+	// The write fails if somebody else has changed the crisis since it was read.
 	writer.IfRevision = new(old.GetRevision())
 	writer.DryRun = req.GetDryRun()
 	if _, err := writer.Write(ctx); err != nil {
@@ -117,6 +121,8 @@ func (c *crises) applyRequest(ctx context.Context, d *crisisv1.Declaration, req 
 	essential := map[string]int64{}
 	maps.Copy(essential, d.GetEssential())
 	for _, nameOrID := range req.GetHeld() {
+		// If the job cannot be found, the text is tried as an ID, so that a job that is no longer
+		// stored can still be removed.
 		if j, err := c.jobs.Stored(ctx, nameOrID); err == nil {
 			nameOrID = j.GetId()
 		}
@@ -134,6 +140,8 @@ func (c *crises) applyRequest(ctx context.Context, d *crisisv1.Declaration, req 
 		if deadline != 0 && deadline <= now.UnixMilli() {
 			return nil, fault.New(fault.Invalid, "the deadline is in the past").Try("a later --by")
 		}
+		// Without a new deadline, a job keeps the one that it has, or else gets the end of the
+		// crisis.
 		essential[j.GetId()] = cmp.Or(deadline, essential[j.GetId()], d.GetUntil())
 	}
 

@@ -126,6 +126,7 @@ func (c *crises) describeCrisis(ctx context.Context, v *fleetv1.DocumentVersion)
 			return nil, err
 		}
 
+		// Turn the enum's name into a word for display: JOB_STATE_A_B becomes "a-b".
 		state := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(j.GetState().String(), "JOB_STATE_")), "_", "-")
 		out.Essential = append(out.Essential, &crisisv1.EssentialJob{
 			Id: id, Title: cmp.Or(j.GetTerms().GetName(), j.GetSummary()), Deadline: deadline,
