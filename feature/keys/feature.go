@@ -98,6 +98,8 @@ func (k *keys) publishProtection(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 
+	// Kept returns this machine's technician, and their key as it is stored on disk. The file's
+	// Sealed field is set if the key has a passphrase.
 	t, keyFile, err := k.caller.Kept(ctx)
 	if err != nil {
 		return err
@@ -105,6 +107,8 @@ func (k *keys) publishProtection(ctx context.Context) error {
 
 	stored, err := k.documents.Read(ctx, document.KeyProtection, &t.Name)
 	switch isDeclared := bytes.Equal(stored.InForce().GetBody(), t.Key); {
+	// Nothing is written if the read has failed, or if the document already agrees with the key's
+	// file.
 	case err != nil || isDeclared == (keyFile.Sealed != nil):
 	case isDeclared:
 		_, err = k.documents.Delete(ctx, document.KeyProtection, t.Name)

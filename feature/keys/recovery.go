@@ -149,6 +149,8 @@ func (k *keys) describeRecovery(ctx context.Context, toRevoke []trust.Technician
 
 	for _, t := range toRevoke {
 		revocation := &warrenv1.RevokeResponse{Kind: "technician", Name: t.Name, Id: hex.EncodeToString(t.Key), Changed: log.LastChangedBy(t.Key)}
+		// Describe the technician's machine too, unless it is revoked, is this machine, or has a
+		// newer technician.
 		latestOnMachine, _ := log.TechnicianOfNode(t.Node)
 		if d, _ := log.Device(t.Node); !d.Revoked && d.ID != k.caller.Self && latestOnMachine.Key.Equal(t.Key) {
 			revocation.Machine = k.devices.DescribeWorkplace(ctx, d, req.GetKeepMachine())
@@ -159,6 +161,8 @@ func (k *keys) describeRecovery(ctx context.Context, toRevoke []trust.Technician
 			out.RevokedBefore = append(out.RevokedBefore, revocation)
 		case isNamed || t.Revoked || t.Ended(time.Now()):
 			out.Revoked = append(out.Revoked, revocation)
+		// Nobody has asked to revoke this technician. It is this machine's own, whose key is
+		// missing.
 		default:
 			out.Lost = revocation
 		}
@@ -204,6 +208,7 @@ func (k *keys) appointAdmin(ctx context.Context, req *warrenv1.RecoverRequest, r
 		return err
 	}
 
+	// The key belongs to the calling user. Only root may name another user in the request.
 	uid := caller.UID(ctx)
 	if uid == 0 {
 		uid = int(req.GetUid())

@@ -121,6 +121,7 @@ func (s service) SetPassphrase(ctx context.Context, req *warrenv1.KeyRequest) (*
 
 	out, err := k.keyState(ctx)
 	if err == nil {
+		// Untold tells the user that the mesh has not learnt of the change yet.
 		out.Untold = unpublished
 	}
 	return out, err
@@ -180,6 +181,8 @@ func (s service) List(ctx context.Context, _ *warrenv1.KeyRequest) (*warrenv1.Pr
 	out := &warrenv1.ProtectedKeys{}
 	for _, v := range versions {
 		t, _ := k.caller.View.Now().Log.TechnicianByName(v.GetName())
+		// A document counts only if the technician has signed it, is not revoked, and still has the
+		// key that it names.
 		if v.GetAuthor() == t.Name && !v.GetAuthorRevoked() && bytes.Equal(v.GetBody(), t.Key) {
 			out.Technicians = append(out.Technicians, t.Name)
 		}
