@@ -70,19 +70,22 @@ func (s acceptanceService) Accept(ctx context.Context, req *fleetv1.AcceptReques
 		return nil, err
 	}
 
-	out := &fleetv1.AcceptResponse{Cve: cve}
+	// The response lists the machines that the request affects. A withdrawal affects only those
+	// that had an acceptance.
+	response := &fleetv1.AcceptResponse{Cve: cve}
 	for _, m := range machines {
 		if !req.GetRemove() || wasAccepted[m.ID.String()] {
-			out.Devices = append(out.Devices, m.Name)
+			response.Devices = append(response.Devices, m.Name)
 		}
 	}
-	if len(out.GetDevices()) == 0 {
+	if len(response.GetDevices()) == 0 {
 		return nil, fault.New(fault.NotFound, "%s is not accepted on any of these machines", cve).Try("warren patches vulnerabilities --cve %s --all", cve)
 	}
 	if req.GetDryRun() {
-		return out, nil
+		return response, nil
 	}
 
+	// Write the new acceptances first, and then take the machines out of the earlier ones.
 	for _, draft := range drafts {
 		if _, err := s.documents.Write(ctx, draft, nil); err != nil {
 			return nil, err
@@ -93,7 +96,7 @@ func (s acceptanceService) Accept(ctx context.Context, req *fleetv1.AcceptReques
 			return nil, err
 		}
 	}
-	return out, nil
+	return response, nil
 }
 
 func checkAcceptRequest(req *fleetv1.AcceptRequest, now time.Time) error {
@@ -122,6 +125,7 @@ func (s acceptanceService) selectMachines(ctx context.Context, person trust.Tech
 		return nil, err
 	}
 
+	// Stock WireGuard clients and private (BYOD) machines are not managed.
 	machines = slices.DeleteFunc(machines, func(d trust.Device) bool { return d.Client != nil || d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD })
 	if len(machines) == 0 {
 		return nil, fault.New(fault.NotFound, "no managed machine matches %.200s", strings.Join(selector, " ")).Try("warren devices")

@@ -52,6 +52,8 @@ type importTracker struct {
 func (b *importTracker) recordPart(from identity.NodeID, description, release string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	// A new import begins if the sender or the description changes, if a release comes a second
+	// time, or after a pause of more than a minute.
 	isFirst := from != b.from || description != b.description || b.seenReleases[release] || now.Sub(b.lastPartAt) > time.Minute
 	if isFirst {
 		b.from = from

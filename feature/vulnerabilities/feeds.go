@@ -111,6 +111,8 @@ func (s localFeedService) editSettings(ctx context.Context, edit func(*fleetv1.F
 	settings := &fleetv1.FeedSettings{}
 	return settings, w.EditMessage(ctx, settings, func() error {
 		edit(settings)
+		// Signed is the time of signing. It rises with every edit, even if this machine's clock is
+		// behind.
 		settings.Signed = max(time.Now().UnixMilli(), settings.GetSigned()+1)
 		return nil
 	})
