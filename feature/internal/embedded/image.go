@@ -159,6 +159,8 @@ func (i *Image) Fetch(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	// Another call may have fetched the program meanwhile. After a wrong hash, no download starts
+	// before nextFetchAt.
 	if i.isIntact.Load() || time.Now().Before(i.nextFetchAt) {
 		return i.Missing()
 	}

@@ -24,6 +24,7 @@ func relayLog(ctx context.Context, programLog io.Reader, log *slog.Logger) (last
 		lastErrText = ""
 		var fields map[string]any
 		var level slog.Level
+		// A line that is not JSON with a log level is logged as it is, as an error.
 		if json.Unmarshal(line, &fields) != nil || level.UnmarshalText(fmt.Append(nil, fields[slog.LevelKey])) != nil {
 			log.Error("an embedded program printed a line", "line", string(line[:len(line)-1]))
 			continue
