@@ -56,6 +56,8 @@ func (r *Runner) checkOffer(plan job.Plan, from identity.NodeID, req *jobv1.Subm
 	if o.Accepted, err = plan.Accept(req.GetAssignment()); err != nil {
 		return o, refusalResult(err)
 	}
+	// This machine's own restrictions and user accounts matter only if the job runs on this
+	// machine, and not on a polled device.
 	if r.cfg.Permit != nil && o.Polled == nil {
 		if err := r.cfg.Permit(o.Work); err != nil {
 			return o, refusalResult(err)
@@ -95,6 +97,7 @@ func (o offer) hasValidRunNumber(zone *time.Location) bool {
 	case o.Schedule.Recurs() && o.Staged():
 		first := job.Minute(time.UnixMilli(o.GetCreated()).In(zone))
 		if o.GetTerms().GetSchedule().GetZone() == "" {
+			// The job follows each machine's local time, which can be behind UTC.
 			first -= min(first, earliestZone)
 		}
 		return run != 0 && run >= first && o.Schedule.Next(run-1) == run
@@ -117,8 +120,8 @@ func (r *Runner) findKnownRun(o offer) (*entry, *jobv1.LedgerRun) {
 func (r *Runner) admitOffer(o offer, now time.Time) (*entry, *jobv1.Result) {
 	r.ledger.pruneFinished(now, r.cfg.Plan().Signed)
 	id := o.ID.On(o.Polled) // each polled device has its own entry, under a derived ID
-	e, listed := r.ledger.entries[id]
-	if !listed {
+	e, wasInLedger := r.ledger.entries[id]
+	if !wasInLedger {
 		e = &entry{LedgerJob: &jobv1.LedgerJob{Id: id[:]}}
 	}
 	if o.Polled != nil {
@@ -132,6 +135,8 @@ func (r *Runner) admitOffer(o offer, now time.Time) (*entry, *jobv1.Result) {
 	if refusal := r.ledgerRefusal(e, o, now); refusal != nil {
 		return nil, refusal
 	}
+	// The machine already has this version of the self-timed job, so it only reports the job's
+	// state.
 	if o.SelfTimed() && e.GetAssignment() != nil && o.GetVersion() == e.GetVersion() {
 		return nil, e.selfTimedState(now)
 	}
@@ -147,7 +152,7 @@ func (r *Runner) admitOffer(o offer, now time.Time) (*entry, *jobv1.Result) {
 	if err := r.ledger.writeEntry(e, withSync); err != nil {
 		e.LedgerJob = before
 		e.decodeHeader()
-		if !listed {
+		if !wasInLedger {
 			delete(r.ledger.entries, id)
 		}
 		return nil, r.unrecordedResult(err)
@@ -168,7 +173,9 @@ func (r *Runner) admitOffer(o offer, now time.Time) (*entry, *jobv1.Result) {
 // limits. It returns the refusal, or nil if the offer can be admitted.
 func (r *Runner) ledgerRefusal(e *entry, o offer, now time.Time) *jobv1.Result {
 	bounds := r.ledger.bounds
-	isNew := o.GetVersion() > e.GetVersion()
+	isNewVersion := o.GetVersion() > e.GetVersion()
+	// A cancellation covers the versions up to its own, and counts only if an admin or the job's
+	// author has signed it.
 	cancels := func(c *jobv1.LedgerCancellation) bool {
 		coversOffer := bytes.Equal(c.GetId(), o.GetId()) && o.GetVersion() <= c.GetVersion()
 		return coversOffer && (c.GetAdmin() || bytes.Equal(c.GetSigner(), o.GetAuthor()))
@@ -185,15 +192,17 @@ func (r *Runner) ledgerRefusal(e *entry, o offer, now time.Time) *jobv1.Result {
 		return cancelledResult()
 	case o.GetVersion() < e.GetVersion():
 		return newOutcome(skipped, "", "the machine has version %d of the job", e.GetVersion())
-	case !isNew && !bytes.Equal(e.GetHash(), o.hash):
+	case !isNewVersion && !bytes.Equal(e.GetHash(), o.hash):
 		return newOutcome(denied, "create a new job", "another job with this id and version was accepted before")
 	case r.hasExpired(o.Header, now):
 		return expiredResult()
-	case isNew && mayBePruned:
+	case isNewVersion && mayBePruned:
 		return expiredResult()
-	case isNew && mayBeForgotten, !isNew && e.GetInDoubt():
+	// Records of the job may have been lost, so the machine cannot tell whether the run is a
+	// repeat.
+	case isNewVersion && mayBeForgotten, !isNewVersion && e.GetInDoubt():
 		return lostRecordResult()
-	case !isNew && !o.SelfTimed() && o.req.GetRun() < e.GetNext():
+	case !isNewVersion && !o.SelfTimed() && o.req.GetRun() < e.GetNext():
 		return newOutcome(skipped, "", "the machine is past this run of the job")
 	}
 	return r.limitRefusal(e, o, siblings, now)
@@ -206,9 +215,13 @@ func (r *Runner) limitRefusal(e *entry, o offer, siblings []*entry, now time.Tim
 	isForDeviceSets := e.GetMany()
 	recent := map[job.ID]int{} // how many versions of each job were accepted in the last hour
 	heldJobs := map[job.ID]bool{}
-	accepted := 0
-	waiting := 0
+	acceptedInLastHour := 0
+	unfinishedRuns := 0
+	// A version is not new if the machine has already accepted it for another device.
 	isNew := o.GetVersion() > e.GetVersion() && !slices.ContainsFunc(siblings, func(s *entry) bool { return bytes.Equal(s.GetHash(), o.hash) })
+	// Count the versions that were accepted in the last hour, and the other jobs that still have
+	// work. Jobs for device sets and all other jobs are counted separately. If a job has several
+	// entries, only the highest of their counts is added.
 	for _, other := range r.ledger.entries {
 		if other.GetMany() != isForDeviceSets {
 			continue
@@ -221,7 +234,7 @@ func (r *Runner) limitRefusal(e *entry, o offer, siblings []*entry, now time.Tim
 			}
 		}
 		if n > recent[id] {
-			accepted = accepted + n - recent[id]
+			acceptedInLastHour = acceptedInLastHour + n - recent[id]
 			recent[id] = n
 		}
 		hasDeviceSetWork := len(other.GetBooks()) > 0
@@ -232,7 +245,7 @@ func (r *Runner) limitRefusal(e *entry, o offer, siblings []*entry, now time.Tim
 
 	for _, run := range e.GetRuns() {
 		if !isOver(run) {
-			waiting++
+			unfinishedRuns++
 		}
 	}
 
@@ -241,13 +254,13 @@ func (r *Runner) limitRefusal(e *entry, o offer, siblings []*entry, now time.Tim
 		perHour *= deviceSetRateFactor
 	}
 	switch {
-	case isNew && accepted >= perHour:
+	case isNew && acceptedInLastHour >= perHour:
 		return newOutcome(denied, "again later, or raise jobs-per-hour in warren.yaml on "+r.cfg.Name()+" (warren up --jobs-per-hour N)",
 			"the machine has reached its limit of %d new jobs an hour", perHour)
 	case len(heldJobs) >= maxHeld:
 		return newOutcome(denied, "warren job cancel, for jobs that are no longer needed", "the machine already holds %d jobs", len(heldJobs))
-	case waiting >= maxWaiting:
-		return newOutcome(denied, "again when they have ended", "%d runs of this job are waiting on the machine", waiting)
+	case unfinishedRuns >= maxWaiting:
+		return newOutcome(denied, "again when they have ended", "%d runs of this job are waiting on the machine", unfinishedRuns)
 	}
 	return nil
 }
@@ -276,6 +289,7 @@ func (e *entry) acceptVersion(o offer, now time.Time) {
 
 	e.Assignment = o.req.GetAssignment()
 	e.header = o.Header
+	// The first run of a self-timed recurring job is after the current minute.
 	if o.Schedule.Recurs() && o.SelfTimed() {
 		e.Next = max(e.GetNext(), job.Minute(e.inJobZone(now))+1)
 	}
@@ -292,6 +306,7 @@ func (e *entry) dropScheduled(outcome *jobv1.Result, now time.Time) {
 // queueRun adds the offered run to the entry. A run that can start at once is marked as running in
 // the same record, so that it costs only one sync.
 func (r *Runner) queueRun(e *entry, o offer, now time.Time) {
+	// A new run of a recurring job replaces the earlier runs that are still waiting.
 	if o.Schedule.Recurs() {
 		for _, run := range e.GetRuns() {
 			if run.GetResult().GetState() == scheduled && keyOf(run).run < o.req.GetRun() {

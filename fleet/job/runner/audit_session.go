@@ -42,7 +42,7 @@ type auditSession struct {
 	notes    int // how many notes have listed devices
 	lastNote time.Time
 	ends     map[jobv1.State]int // how many orders have ended in each state
-	customer string              // see Note.Customer
+	customer string              // customer is the result of otherCustomer, with which the session's notes are marked.
 }
 
 // countEnd counts the final state of an order that had started.
@@ -64,6 +64,7 @@ func (set *orderSet) updateAudit(r *Runner, p *pass, endSession bool) {
 		})
 	}
 
+	// Open the session as soon as an order has started. The opening note names the first device.
 	if s.id == [16]byte{} {
 		if len(s.unlisted) == 0 {
 			return
@@ -114,15 +115,15 @@ func (set *orderSet) updateAudit(r *Runner, p *pass, endSession bool) {
 // otherCustomer returns the code of the customer of all the set's devices. It is empty if they have
 // several, or that of this machine.
 func (set *orderSet) otherCustomer(plan job.Plan) string {
-	var label string
+	var commonCustomer string
 	for device := range set.orders {
-		next := plan.GroupsOf(device).Customer
-		if identity.SameCustomer(next, plan.Self.Customer) || label != "" && !identity.SameCustomer(next, label) {
+		customer := plan.GroupsOf(device).Customer
+		if identity.SameCustomer(customer, plan.Self.Customer) || commonCustomer != "" && !identity.SameCustomer(customer, commonCustomer) {
 			return ""
 		}
-		label = next
+		commonCustomer = customer
 	}
-	return identity.CustomerCode(label)
+	return identity.CustomerCode(commonCustomer)
 }
 
 // takeNames removes as many orders from unlisted as fit into a note, and returns the note's text.

@@ -109,8 +109,9 @@ func (r *Runner) advanceCheck(ctx context.Context, workers *sync.WaitGroup, e *e
 	e.check.next = p.now.Add(every)
 	e.check.cancel = cancel
 
-	// A control group (systemd scope) for every run would fill the system's journal. So a check
-	// that ended by itself, so that its result has no hint, runs without one the next time.
+	// The runs of a check are confined to a control group (systemd scope) only when necessary,
+	// since one for every run would fill the system's journal. The first run is confined, and so is
+	// a run after one that did not end by itself. The result of such a run has a hint.
 	assignment := e.GetAssignment()
 	confined := e.check.latest == nil || e.check.latest.GetHint() != ""
 	workers.Go(func() {
@@ -166,6 +167,8 @@ func (r *Runner) runCheck(ctx context.Context, a *jobv1.Assignment, every time.D
 
 	program.allowStart()
 	watched := r.watchProcess(ctx, program, j, opts, nil)
+	// The check was either stopped, for example by its timeout, or has left no exit status, or has
+	// ended by itself. watched.detached means that ctx ended while the check was still running.
 	switch status, ended := opts.output.readStatus(); {
 	case watched.stopped != nil && !watched.detached:
 		res = watched.stopped
@@ -196,6 +199,7 @@ func (r *Runner) recordCheck(ctx context.Context, e *entry, j job.Accepted, res 
 	defer trySignal(r.wake)
 
 	e.check.cancel = nil
+	// The check was replaced or cancelled, or the node is stopping, so the result is discarded.
 	if ctx.Err() != nil {
 		return nil
 	}

@@ -45,6 +45,8 @@ var (
 // secrets again, since colour codes may have split a secret. If the line has no performance data,
 // the first item from a later line is appended.
 func firstLineOf(output []byte, secrets map[string]string) []byte {
+	// Only the first headSize bytes of the output are kept. If they are used up, drop the last
+	// line, unless it is the only one with text.
 	if end := bytes.LastIndexByte(output, '\n'); len(output) >= headSize && end >= 0 && len(bytes.TrimSpace(output[:end])) > 0 {
 		output = output[:end] // the last line may end within a number
 	}
@@ -95,6 +97,7 @@ func failureMessage(res *jobv1.Result) string {
 // checkValue returns the first value of a line's performance data, or else its first number. It
 // returns false if the number is ambiguous, or if the line was truncated and has no such data.
 func checkValue(line string) (float64, bool) {
+	// A line of the maximum length may have been cut within a number, so its last word is dropped.
 	if len(line) >= maxLine {
 		line = line[:strings.LastIndexAny(line, " ;")+1]
 		if !performanceData().MatchString(line) {
@@ -149,6 +152,7 @@ func normaliseNumber(s string) (_ string, ok bool) {
 		}, s), marks
 	}
 
+	// The last point or comma is the decimal mark, if that character occurs only once.
 	whole := s
 	fraction := ""
 	if i := strings.LastIndexAny(s, ".,"); i >= 0 && strings.Count(s, s[i:i+1]) == 1 {
@@ -156,6 +160,7 @@ func normaliseNumber(s string) (_ string, ok bool) {
 		fraction = s[i+1:]
 	}
 
+	// Any marks that remain in the whole part must be thousands separators of one kind.
 	digits, marks := digitsOf(whole)
 	switch {
 	case len(marks) == 0:

@@ -40,6 +40,8 @@ func (r *Runner) hasExpired(h job.Header, now time.Time) bool {
 // expired. A dormant job starts nothing, but is kept in case the later time was wrong. If the
 // runner sees the expiry pass, it needs no confirmation from the log.
 func (r *Runner) isDormant(e *entry, now time.Time) bool {
+	// Only a job with an expiry and with runs still to start can be dormant. A direct job, which
+	// controllers do not store, never is.
 	waits := e.header.Manifest != nil && (e.header.SelfTimed() || e.hasRunInState(scheduled))
 	if !waits || e.header.GetDirect() || e.header.GetExpires() == 0 {
 		return false

@@ -38,7 +38,7 @@ func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (
 
 	// Collect the runs on device sets. A run on any other device, such as a server, is submitted by
 	// itself.
-	out := &jobv1.Results{Results: make([]*jobv1.Result, len(req.GetRuns()))}
+	response := &jobv1.Results{Results: make([]*jobv1.Result, len(req.GetRuns()))}
 	var setRuns []*jobv1.PolledRun
 	var resultIndexes []int
 	for i, run := range req.GetRuns() {
@@ -51,7 +51,7 @@ func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (
 
 		assignment := &jobv1.Assignment{Manifest: req.GetManifest(), Work: req.GetWork(), Index: run.GetIndex(), Sealed: encodedDevice, Proof: run.GetProof()}
 		keepResult := func(u *jobv1.RunUpdate) error {
-			out.Results[i] = u.GetResult()
+			response.Results[i] = u.GetResult()
 			return nil
 		}
 		if err := r.submitRun(ctx, &jobv1.SubmitRequest{Assignment: assignment, Run: run.GetRun(), Alert: run.GetAlert()}, keepResult); err != nil {
@@ -64,10 +64,10 @@ func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (
 		results, _ := r.orders.acceptRuns(plan, offered, refusal, setRuns)
 		for i, res := range results {
 			res.Stdout = nil
-			out.Results[resultIndexes[i]] = res
+			response.Results[resultIndexes[i]] = res
 		}
 	}
-	return out, nil
+	return response, nil
 }
 
 // checkOfferForDeviceSets makes the checks that are the same for all devices: the job is validly

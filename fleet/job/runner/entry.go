@@ -184,6 +184,7 @@ func (e *entry) releaseUnneeded(now time.Time, jobEnded bool) (callAgain bool) {
 
 		res := run.GetResult()
 		live := e.live[keyOf(run)]
+		// Only the results of a direct job carry its manifest.
 		isDirect := res.GetManifest() != nil
 		isLingering := isDirect && now.Sub(time.UnixMilli(res.GetEnded())).Abs() < linger
 		if live != nil && live.delivered && live.followers == 0 { // the excerpt in the ledger is enough

@@ -60,6 +60,8 @@ func (r *Runner) collectHeld() (*jobv1.HeldJobs, error) {
 	}
 
 	held := &jobv1.HeldJobs{}
+	// addRun lists a run, unless the run is over, or its job is direct or no longer has a manifest
+	// here.
 	addRun := func(h job.Header, run *jobv1.Result) {
 		if h.Manifest == nil || h.GetDirect() || job.Over(run.GetState()) {
 			return

@@ -33,6 +33,9 @@ func powerShellCall(script string, args []string) ([]string, map[string]string) 
 	variables := map[string]string{scriptVariable: script}
 	var words strings.Builder
 	for i, arg := range args {
+		// An argument is the name of a parameter if it is a dash and an identifier. Its value after
+		// a colon stays attached only if it is a truth value or begins with a dash. Any other
+		// argument is passed whole, in a variable.
 		name, dashed := strings.CutPrefix(arg, "-")
 		before, value, _ := strings.Cut(name, ":")
 		hasDashedValue := strings.HasPrefix(value, "-") // alone it would be taken for a name

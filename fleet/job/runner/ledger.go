@@ -102,7 +102,8 @@ func lostRecordResult() *jobv1.Result {
 // writeEntry stores an entry or, if e is nil, the bounds. After an error the file is marked stale,
 // so that the next write replaces all of it.
 func (l *ledger) writeEntry(e *entry, sync bool) error {
-	// A rewrite stores e too. If it fails but was only meant to shrink the file, append instead.
+	// A rewrite stores e too, so there is nothing to append after it. If the rewrite fails but was
+	// only meant to shrink the file, append instead. A stale or empty file cannot be appended to.
 	if l.needsRewrite() {
 		err := l.rewriteFile()
 		l.stale = l.stale && err != nil
@@ -115,6 +116,7 @@ func (l *ledger) writeEntry(e *entry, sync bool) error {
 	if e != nil {
 		assignment := e.GetAssignment()
 		record = &jobv1.LedgerRecord{Job: e.LedgerJob, SameAssignment: assignment != nil && assignment == e.written}
+		// Leave the unchanged assignment out of the record. The deferred function puts it back.
 		if record.GetSameAssignment() {
 			e.Assignment = nil
 		}

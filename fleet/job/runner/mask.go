@@ -56,6 +56,8 @@ func (m *mask) filter(b []byte) []byte {
 // flush returns the remaining output at the end of the stream.
 func (m *mask) flush() []byte { return m.replaceSecrets(m.pending, true) }
 
+// replaceSecrets returns b with its secrets masked. Unless b is the stream's last chunk, an end of
+// b that may begin a secret is moved to m.pending instead.
 func (m *mask) replaceSecrets(b []byte, last bool) (out []byte) {
 	// next has the next occurrence of each secret, whole or cut off by the end of b.
 	next := slices.Repeat([]span{{-1, -1}}, len(m.secrets))
@@ -113,6 +115,7 @@ func matchSecret(b, secret []byte) int {
 	const whiteSpace = " \t\r\n"
 	wraps := len(secret) >= minWrappedSecret
 	n := 0
+	// Each round matches the white space before the secret's next visible byte, and then that byte.
 	for len(secret) > 0 {
 		rest := bytes.TrimLeft(secret, whiteSpace)
 		secretSpace := secret[:len(secret)-len(rest)]
@@ -128,10 +131,13 @@ func matchSecret(b, secret []byte) int {
 		}
 
 		switch gap := b[start:n]; {
+		// The gap is too long, or it differs from the white space of a secret that is too short to
+		// be matched across lines.
 		case len(gap) > len(secretSpace)+maxGap, !wraps && !bytes.HasPrefix(secretSpace, gap):
 			return 0
 		case n == len(b):
 			return cutOff
+		// The byte differs, or the white space differs without a line break that would explain it.
 		case b[n] != rest[0], !(wraps && sawLineBreak) && !bytes.Equal(gap, secretSpace):
 			return 0
 		}

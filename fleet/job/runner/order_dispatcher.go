@@ -272,6 +272,7 @@ func (rules orderRules) stopReason(o *order, now time.Time) *jobv1.Result {
 	case rules.stopUnsent != nil && !o.GetSent():
 		return rules.stopUnsent
 	case o.GetState() == scheduled && !rules.opens.IsZero():
+		// The order has not started, and waits for the job's window anyway.
 		return nil
 	}
 
@@ -282,6 +283,7 @@ func (rules orderRules) stopReason(o *order, now time.Time) *jobv1.Result {
 	case o.GetState() == scheduled:
 		return nil
 	case !rules.opens.IsZero() && !o.GetSent():
+		// The window has closed before the command was sent, so the order waits for the next one.
 		return &jobv1.Result{State: scheduled}
 	case !now.Before(rules.deadline(o)):
 		return newOutcome(failed, "a longer --timeout", job.TimedOut)
@@ -289,6 +291,8 @@ func (rules orderRules) stopReason(o *order, now time.Time) *jobv1.Result {
 	return nil
 }
 
+// deadline returns when an order's attempt times out. The order's Due is the end of the delay, and
+// the timeout includes the delay.
 func (rules orderRules) deadline(o *order) time.Time {
 	return time.UnixMilli(o.GetDue()).Add(rules.timeout - rules.delay)
 }
@@ -324,10 +328,11 @@ func (d *orderDispatcher) advanceOrder(o *order, rules orderRules, p *pass) (rea
 
 	// If the command stays unsent for asleepAfter, report the reason once.
 	waited := p.now.Sub(time.UnixMilli(o.GetDue()))
-	other := d.busy[o.activity()]
-	isBlocked := other != nil && other != o
+	busyOrder := d.busy[o.activity()]
+	isBlocked := busyOrder != nil && busyOrder != o
 	switch {
 	case waited < 0:
+		// The delay before the command has not passed yet.
 		p.wakeWithin(-waited)
 		return false
 	case o.GetSent() || o.GetAsleep(): // nothing to report
@@ -337,13 +342,15 @@ func (d *orderDispatcher) advanceOrder(o *order, rules orderRules, p *pass) (rea
 		o.Asleep = true
 		o.Said = cmp.Or(d.streamFailure, "the command has not gone out yet, since the device sleeps or is out of reach")
 		if isBlocked {
-			o.Said = "the device is busy with job " + other.set.job.ID.Short()
+			o.Said = "the device is busy with job " + busyOrder.set.job.ID.Short()
 		}
 		o.markChanged()
 	}
 
+	// The order can be handed over if no order, including this one, performs its action on the
+	// device, and the stream to the poller program is open.
 	o.set.blocked = o.set.blocked || isBlocked
-	return other == nil && d.outgoing != nil
+	return busyOrder == nil && d.outgoing != nil
 }
 
 // startIfDue starts the first attempt of a scheduled order, or resumes the attempt that was ended
@@ -353,14 +360,18 @@ func (o *order) startIfDue(rules orderRules, p *pass) {
 	mayStartLate := terms.GetSchedule().GetWindow() != "" || terms.GetSchedule().GetWhenOnline()
 	switch t := terms.GetTrigger(); {
 	case !rules.opens.IsZero():
+		// The job's window is not open yet.
 		p.wakeWithin(rules.opens.Sub(p.now))
 		if o.GetDue() != rules.opens.UnixMilli() {
 			o.Due = rules.opens.UnixMilli()
 			o.markChanged()
 		}
 	case o.GetDue() != 0 && !mayStartLate && p.now.Sub(time.UnixMilli(o.GetDue())) > maxLateness:
+		// The order's start was missed, and the job does not allow a late start.
 		o.finish(missedResult(), p.now)
 	case o.GetStarted() == 0 && !tryTrigger(t, &o.Triggered, p.now):
+		// An alert has triggered the job too often on this device. If it has not, tryTrigger has
+		// counted this start.
 		o.finish(newOutcome(denied, "look into the alert with warren device", "the remediation has reached its limit of %d in %s on this device", t.GetLimit(), triggerPeriod(t)), p.now)
 	default:
 		o.State = running
@@ -376,6 +387,7 @@ func (o *order) startIfDue(rules orderRules, p *pass) {
 
 // stopOrder ends an order or, if the poller program has it, asks the program to end it.
 func (d *orderDispatcher) stopOrder(o *order, outcome *jobv1.Result, now time.Time) {
+	// An order has an ID only while the poller program has it.
 	if o.id == 0 {
 		d.endAttempt(o, outcome, "", now)
 		return

@@ -203,6 +203,7 @@ func (d *orderDispatcher) openOrderSet(offered offer, now time.Time) *orderSet {
 	if set == nil && known {
 		set = d.readOrderSet(offered.ID, offered.GetVersion())
 	}
+	// A set with the same job ID and version, but another manifest, does not belong to this offer.
 	if set == nil || !slices.Equal(set.assignment.GetManifest().GetPayload(), offered.req.GetAssignment().GetManifest().GetPayload()) {
 		return nil
 	}
@@ -292,6 +293,7 @@ func (d *orderDispatcher) closeOrderSet(set *orderSet) {
 		_ = r.ledger.writeEntry(e, withoutSync) // after an error, the set is closed again later
 	}
 
+	// Keep the files of each job's current version, and of the versions that have work left.
 	kept := map[string]bool{}
 	for _, e := range r.ledger.entries {
 		if e.GetMany() {

@@ -51,6 +51,7 @@ func adoptProcess(record *jobv1.LedgerProcess) (_ *process, spool *os.File, err 
 		}
 	}
 
+	// Check the wrapper again, since it may have ended while its descriptors were being opened.
 	if err = errors.Join(err, checkAlive()); err != nil {
 		_ = spool.Close()
 		_ = p.leader.Release()
@@ -109,6 +110,8 @@ func allProcesses() (pids []int) {
 // readStat reads proc_pid_stat(5). It returns false for a process that has ended.
 func readStat(pid int) (s stat, ok bool) {
 	data, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	// The fields that are needed follow the command's name, which is in parentheses and may contain
+	// spaces.
 	fields := strings.Fields(string(data[bytes.LastIndexByte(data, ')')+1:]))
 	if len(fields) < 20 || (fields[0] == "Z" && fields[17] == "1") { // a zombie without other threads
 		return s, false

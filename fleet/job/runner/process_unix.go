@@ -135,6 +135,7 @@ func (p *process) wait() {
 	}
 }
 
+// hasEnded reports whether the program had already ended when the wrapper was adopted.
 func (p *process) hasEnded() bool { return p.exitPipe == nil }
 
 // readStream passes the output of one stream to consume, until the stream ends or until

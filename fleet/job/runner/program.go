@@ -45,7 +45,7 @@ type launchOptions struct {
 // admitUser returns the result of a run whose user the machine does not let in now, or nil.
 func (r *Runner) admitUser(ctx context.Context, j job.Accepted) *jobv1.Result {
 	var err error
-	if user, missing := r.cfg.User(j.GetUser()); missing == nil { // prepareProcess reports a missing user
+	if user, lookupErr := r.cfg.User(j.GetUser()); lookupErr == nil { // prepareProcess reports a missing user
 		err = checkRestriction(user, j.Work)
 		if err == nil && r.cfg.Admit != nil {
 			err = r.cfg.Admit(ctx, j.GetUser(), j.Author.Key)
@@ -134,12 +134,12 @@ func (r *Runner) watchProcess(ctx context.Context, p *process, j job.Accepted, o
 	output := opts.output
 	var readers sync.WaitGroup
 	var masks [2]*mask
-	var open [2]bool
+	var isStillOpen [2]bool
 	over := make(chan struct{})
 	for stream := range masks {
 		masks[stream] = newMask(opts.secrets, output.pendingBytes(stream))
 		readers.Go(func() {
-			open[stream] = p.readStream(stream, func(b []byte) {
+			isStillOpen[stream] = p.readStream(stream, func(b []byte) {
 				b = masks[stream].filter(b)
 				output.write(stream, b, masks[stream].pending)
 				output.waitForFollowers(stream, over)
@@ -156,6 +156,8 @@ func (r *Runner) watchProcess(ctx context.Context, p *process, j job.Accepted, o
 	// Wait for the exit, or end the program. If the node stops first, leave the program running.
 	watched = r.awaitExitOrStop(ctx, p, ended, stop)
 	close(over)
+	// A program that has to be stopped gets a grace period. If the node stops during that period,
+	// the program is left running too.
 	if watched.stopped != nil {
 		isAction := j.Work.GetAction() != nil
 		watched.detached = !p.terminateTree(ctx, r.graceCheck(isAction, opts.journal), isAction)
@@ -169,7 +171,7 @@ func (r *Runner) watchProcess(ctx context.Context, p *process, j job.Accepted, o
 	// A stream that is still open after drainTime belongs to processes that were left behind.
 	p.stopReading(drainTime)
 	readers.Wait()
-	hasOpenStream := open[stdout] || open[stderr]
+	hasOpenStream := isStillOpen[stdout] || isStillOpen[stderr]
 	if hasOpenStream && watched.stopped == nil && p.countProcesses() > r.maxProcesses {
 		p.killTree()
 		watched.stopped = r.tooManyProcessesResult()
@@ -177,7 +179,7 @@ func (r *Runner) watchProcess(ctx context.Context, p *process, j job.Accepted, o
 
 	// Store the rest of the output. Anything that those processes write later is discarded.
 	for stream, m := range masks {
-		if open[stream] {
+		if isStillOpen[stream] {
 			output.write(stream, m.filter(p.readBuffered(stream)), nil)
 			if user, err := r.cfg.User(j.GetUser()); err == nil && watched.stopped == nil {
 				p.discardStream(stream, user)
@@ -205,6 +207,8 @@ func (r *Runner) graceCheck(isAction bool, journal string) func(time.Duration) b
 	}
 }
 
+// awaitExitOrStop waits until the program exits, ctx ends, or there is a reason to stop the
+// program: a request on stop, the timeout, or too many processes.
 func (r *Runner) awaitExitOrStop(ctx context.Context, p *process, ended <-chan struct{}, stop <-chan *jobv1.Result) watchResult {
 	count := time.NewTicker(countEvery)
 	defer count.Stop()

@@ -28,6 +28,8 @@ func (r *recoder) filter(b []byte) []byte {
 		return b
 	}
 
+	// Convert the complete lines, and the ASCII start of the last line, which is the same in both
+	// encodings. The rest waits for the end of its line.
 	b = slices.Concat(r.pending, b)
 	cut := bytes.LastIndexByte(b, '\n') + 1
 	for cut < len(b) && b[cut] < utf8.RuneSelf {

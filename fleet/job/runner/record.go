@@ -75,6 +75,8 @@ func readRecords[T any, P interface {
 	*T
 	proto.Message
 }](f *recordFile, data []byte, apply func(P)) (lost bool) {
+	// A damaged record is skipped. It counts as lost if an intact record follows it, or if it does
+	// not look like an interrupted write.
 	damaged := false
 	for rest := data; len(rest) > 0; {
 		record := P(new(T))
@@ -96,6 +98,7 @@ func readRecords[T any, P interface {
 		rest = rest[1+next:]
 	}
 
+	// A file that has content but no intact record has lost its records too.
 	return lost || (len(data) > 0 && f.size == 0)
 }
 
@@ -139,6 +142,7 @@ func (rf *recordFile) replaceContents(data []byte) error {
 		return err
 	}
 	_ = disk.SyncPath(filepath.Dir(rf.path)) // not every system can sync a folder
+	// The file is new, so its folder may be new too.
 	if rf.size == 0 {
 		_ = disk.SyncPath(filepath.Dir(filepath.Dir(rf.path)))
 	}

@@ -66,39 +66,41 @@ func (r *Runner) writeAuditNote(kind NoteKind, run *jobv1.LedgerRun, at time.Tim
 
 func newNote(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what string) Note {
 	res := run.GetResult()
-	n := run.GetNote()
-	out := Note{Kind: kind, User: n.GetUser(), Reason: n.GetReason(), What: what, Time: at, Routine: n.GetRoutine(), Unlogged: n.GetDeferred()}
+	runNote := run.GetNote()
+	note := Note{Kind: kind, User: runNote.GetUser(), Reason: runNote.GetReason(), What: what, Time: at, Routine: runNote.GetRoutine(), Unlogged: runNote.GetDeferred()}
 
 	// Derive a session ID that differs for each version, run and device without an agent.
 	id, _ := hex.DecodeString(res.GetJob())
-	copy(out.Session[:], id)
+	copy(note.Session[:], id)
+	// Run 0 of version 1 keeps the job's ID as its session ID.
 	if keyOf(run) != (runKey{version: 1}) {
 		hash := sha256.Sum256(fmt.Appendln(nil, res.GetJob(), res.GetVersion(), res.GetRun()))
-		copy(out.Session[4:], hash[:]) // keeps the short job ID that users know
+		copy(note.Session[4:], hash[:]) // keeps the short job ID that users know
 	}
 	if res.GetPolled() != nil {
-		idOnDevice := job.ID(out.Session).On(res.GetPolled())
-		copy(out.Session[4:], idOnDevice[:])
+		idOnDevice := job.ID(note.Session).On(res.GetPolled())
+		copy(note.Session[4:], idOnDevice[:])
 	}
 
-	copy(out.From[:], n.GetFrom())
-	if len(n.GetAuthor()) == ed25519.PublicKeySize {
-		out.Author = n.GetAuthor()
+	copy(note.From[:], runNote.GetFrom())
+	if len(runNote.GetAuthor()) == ed25519.PublicKeySize {
+		note.Author = runNote.GetAuthor()
 	}
-	return out
+	return note
 }
 
 // auditRun writes the start and the end of a run to the audit log, unless it already has them.
 func (r *Runner) auditRun(run *jobv1.LedgerRun) {
 	res := run.GetResult()
-	n := run.GetNote()
-	if n == nil {
+	runNote := run.GetNote()
+	// The note is removed once the run's end has been audited.
+	if runNote == nil {
 		return
 	}
 
-	if res.GetStarted() != 0 && !n.GetOpened() {
-		r.writeAuditNote(Opened, run, time.UnixMilli(res.GetStarted()), n.GetWhat())
-		n.Opened = true
+	if res.GetStarted() != 0 && !runNote.GetOpened() {
+		r.writeAuditNote(Opened, run, time.UnixMilli(res.GetStarted()), runNote.GetWhat())
+		runNote.Opened = true
 	}
 	if !isOver(run) {
 		return
@@ -108,11 +110,12 @@ func (r *Runner) auditRun(run *jobv1.LedgerRun) {
 	if res.GetReason() != "" {
 		outcome += ": " + res.GetReason()
 	}
+	// A run that never started is audited only if it was denied.
 	switch {
-	case n.GetOpened():
+	case runNote.GetOpened():
 		r.writeAuditNote(Ended, run, time.UnixMilli(res.GetEnded()), outcome)
 	case res.GetState() == denied:
-		r.writeAuditNote(Refused, run, time.UnixMilli(res.GetEnded()), res.GetReason()+"; "+n.GetWhat())
+		r.writeAuditNote(Refused, run, time.UnixMilli(res.GetEnded()), res.GetReason()+"; "+runNote.GetWhat())
 	}
 	run.Note = nil
 }

@@ -76,6 +76,8 @@ func (r *Runner) advanceJobs(ctx context.Context, workers *sync.WaitGroup) (wait
 			if !isOver(run) && run.GetBoot() == "" && !postponed {
 				r.advanceWaiting(e, run, p)
 			}
+			// An attempt has a stop channel only while a goroutine supervises it. A stop that was
+			// requested earlier is passed on to the new goroutine.
 			if k := keyOf(run); run.GetBoot() != "" && e.liveOf(k).stop == nil {
 				stop := make(chan *jobv1.Result, 1)
 				e.live[k].stop = stop
@@ -113,6 +115,7 @@ func (r *Runner) stopRevokedRuns(e *entry, now time.Time) {
 		}
 	}
 
+	// A monitoring check has no runs in the ledger, so it is ended separately.
 	if e.check.cancel != nil && r.cfg.Plan().Authorise(e.GetAuthor(), e.header.GetUser()) != nil {
 		e.check.cancel()
 	}
@@ -131,6 +134,8 @@ func (r *Runner) advanceWaiting(e *entry, run *jobv1.LedgerRun, p *pass) {
 		return
 	}
 
+	// The run has not started yet. A late run may still start if the job runs once in a time
+	// window, or is meant to catch up when the machine is online.
 	schedule := e.header.GetTerms().GetSchedule()
 	start := e.earliestStart(run, p.now)
 	waitsForWindow := schedule.GetWindow() != "" && !e.header.Schedule.Recurs()
@@ -138,6 +143,7 @@ func (r *Runner) advanceWaiting(e *entry, run *jobv1.LedgerRun, p *pass) {
 	var end *jobv1.Result
 	switch {
 	case e.header.Manifest == nil:
+		// The signed job is no longer in the ledger.
 		end = lostRecordResult()
 	case e.header.Expired(p.now):
 		end = expiredResult()

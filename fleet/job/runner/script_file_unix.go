@@ -122,6 +122,8 @@ func (r *Runner) removeUnusedScripts() {
 			folders, _ := os.ReadDir(root)
 			for _, entry := range folders {
 				folder := filepath.Join(root, entry.Name())
+				// A folder is named DIGEST-NAME, and holds the script NAME. Removing a folder or a
+				// root fails unless it is empty.
 				if _, name, ok := strings.Cut(entry.Name(), "-"); ok && !inUse(folder) {
 					_ = os.Remove(filepath.Join(folder, name))
 					_ = os.Remove(folder)

@@ -42,15 +42,20 @@ func (r *Runner) submitRun(ctx context.Context, req *jobv1.SubmitRequest, send f
 		return r.orders.submitRun(ctx, plan, from, req, send)
 	}
 
+	// response stays nil as long as nothing has refused the run.
 	offered, response := r.checkOffer(plan, from, req)
 	isAgentless := offered.Polled != nil
 	callerRefusal := r.callerRefusal(plan, offered, isAgentless)
 	response = cmp.Or(response, callerRefusal)
+	// Output is sent only to the job's author, who asks for it with a signature (the follow proof).
+	// A refused job gets no output, so its proof does not matter.
 	withOutput := response == nil && len(req.GetFollowProof()) > 0
 	if err := r.checkFollowProof(offered, req); withOutput && err != nil {
 		return err
 	}
 
+	// A permitted caller may follow a run that the machine already has, even if the job would now
+	// be refused.
 	if callerRefusal == nil {
 		var e *entry
 		if e, response = r.joinRun(offered, response, withOutput); e != nil {
@@ -96,8 +101,8 @@ func (r *Runner) checkFollowProof(o offer, req *jobv1.SubmitRequest) error {
 	return nil
 }
 
-// Describe implements RunnerService. Only 069cf475 reads the answer, and takes a machine that gives
-// no such answer for too old.
+// Describe implements RunnerService. Only nodes of the fifth release (commit 069cf475) read the
+// answer. They take a machine that gives no such answer to be too old.
 func (r *Runner) Describe(ctx context.Context, _ *jobv1.DescribeRunnerRequest) (*jobv1.DescribeRunnerResponse, error) {
 	if _, err := r.authenticateCaller(ctx, r.cfg.Plan()); err != nil {
 		return nil, err
@@ -136,10 +141,10 @@ func (r *Runner) joinRun(o offer, refusal *jobv1.Result, withOutput bool) (*entr
 		}
 	}
 
-	l := e.liveOf(o.runKey())
-	l.followers++
+	live := e.liveOf(o.runKey())
+	live.followers++
 	if withOutput {
-		l.readers.Add(1)
+		live.readers.Add(1)
 	}
 	return e, nil
 }
@@ -149,11 +154,11 @@ func (r *Runner) followRun(ctx context.Context, e *entry, k runKey, req *jobv1.S
 	defer func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		l := e.live[k]
-		l.followers--
-		l.delivered = l.delivered || (withOutput && err == nil)
+		live := e.live[k]
+		live.followers--
+		live.delivered = live.delivered || (withOutput && err == nil)
 		if withOutput {
-			l.readers.Add(-1)
+			live.readers.Add(-1)
 		}
 		trySignal(r.wake)
 	}()
@@ -166,20 +171,22 @@ func (r *Runner) followRun(ctx context.Context, e *entry, k runKey, req *jobv1.S
 			return rpc.Refuse(connect.CodeUnavailable, "again in a moment", "the job was withdrawn from the machine")
 		}
 
-		// The final state is sent after all output, even if the run has already ended.
-		state := res
+		// The final state is sent after all output. So if the run has already ended, it is first
+		// reported as running.
+		stateBeforeOutput := res
 		follows := req.GetFollow() || withOutput
 		isLastUpdate := job.Over(res.GetState()) || !follows
 		if isLastUpdate && output != nil {
-			state = &jobv1.Result{Job: res.GetJob(), Version: res.GetVersion(), Run: res.GetRun(), State: running, Started: res.GetStarted(), Attempt: res.GetAttempt()}
+			stateBeforeOutput = &jobv1.Result{Job: res.GetJob(), Version: res.GetVersion(), Run: res.GetRun(), State: running, Started: res.GetStarted(), Attempt: res.GetAttempt()}
 		}
-		if !proto.Equal(state, lastSent) {
-			if err := send(&jobv1.RunUpdate{Result: state}); err != nil {
+		if !proto.Equal(stateBeforeOutput, lastSent) {
+			if err := send(&jobv1.RunUpdate{Result: stateBeforeOutput}); err != nil {
 				return err
 			}
-			lastSent = state
+			lastSent = stateBeforeOutput
 		}
 
+		// Send all output that is available. more is closed when the program writes again.
 		var more <-chan struct{}
 		for output != nil {
 			var update *jobv1.RunUpdate
@@ -192,7 +199,7 @@ func (r *Runner) followRun(ctx context.Context, e *entry, k runKey, req *jobv1.S
 		}
 
 		switch {
-		case isLastUpdate && state != res:
+		case isLastUpdate && stateBeforeOutput != res:
 			return send(&jobv1.RunUpdate{Result: res})
 		case isLastUpdate:
 			return nil
@@ -212,7 +219,7 @@ func (r *Runner) snapshotRun(e *entry, k runKey, withOutput bool) (res *jobv1.Re
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	run := e.findRun(k)
-	l := e.live[k]
+	live := e.live[k]
 	if run == nil {
 		return nil, nil, nil
 	}
@@ -224,10 +231,11 @@ func (r *Runner) snapshotRun(e *entry, k runKey, withOutput bool) (res *jobv1.Re
 		return res, nil, r.changed
 	}
 
-	if l.output == nil && isOver(run) && run.GetStdout().GetSize()+run.GetStderr().GetSize() > 0 {
-		l.output, _ = newSpool(run, ringSizeOf(run)) // after an error, the result has no output
+	// The spool of a finished run may be gone. It is then rebuilt from the excerpt in the ledger.
+	if live.output == nil && isOver(run) && run.GetStdout().GetSize()+run.GetStderr().GetSize() > 0 {
+		live.output, _ = newSpool(run, ringSizeOf(run)) // after an error, the result has no output
 	}
-	return res, l.output, r.changed
+	return res, live.output, r.changed
 }
 
 // Cancel implements RunnerService. The runs end even if the cancellation cannot be written to disk.
@@ -279,6 +287,7 @@ func (r *Runner) diskError(err error) error {
 
 // cancelVersions ends the job's versions up to and including version. r.mu must be held.
 func (r *Runner) cancelVersions(e *entry, version uint32, cancellation *warrenv1.Statement) error {
+	// The cancellation is already known, but may not be on disk yet.
 	if version <= e.GetCancelled() {
 		return r.ledger.flush()
 	}
@@ -310,6 +319,7 @@ func (r *Runner) cancelEarly(c *jobv1.LedgerCancellation) error {
 		return r.ledger.flush()
 	}
 
+	// Add the cancellation, and keep only the signer's newest maxEarlyCancellations.
 	b.Cancellations = append(b.Cancellations, c)
 	bySigner := 0
 	for i, old := range slices.Backward(b.GetCancellations()) {

@@ -71,6 +71,8 @@ func newSpool(run *jobv1.LedgerRun, ringSize uint64) (*spool, error) {
 		return nil, err
 	}
 
+	// The ledger has only the head and the tail of each stream. The stream's size is moved past the
+	// gap between them, so that the tail keeps its original offsets.
 	for stream, before := range []*jobv1.LedgerOutput{run.GetStdout(), run.GetStderr()} {
 		if before.GetSize() > 0 {
 			s.write(stream, before.GetHead(), nil)
@@ -238,6 +240,8 @@ type exitStatus struct {
 // bySignal reports whether the program was killed, which Windows shows by a negative code.
 func (s exitStatus) bySignal() bool { return s.code > 128 || s.code < 0 }
 
+// readStatus returns the program's exit status. ended is false if none has been written yet. The
+// status is one line with the exit code and, if the wrapper received a signal, a further word.
 func (s *spool) readStatus() (_ exitStatus, ended bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

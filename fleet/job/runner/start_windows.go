@@ -29,20 +29,20 @@ type invocation struct {
 
 // startWork creates the process for a job's command, script or action, suspended until allowStart.
 func (r *Runner) startWork(user User, work *jobv1.Work, variables []string, mark string, opts launchOptions) (p *process, err error) {
-	var in invocation
+	var invoked invocation
 	var journal *os.File
 	switch what := work.GetWhat().(type) {
 	case *jobv1.Work_Script:
-		in, err = invokeScript(user, what.Script, folderOf(mark), variables)
+		invoked, err = invokeScript(user, what.Script, folderOf(mark), variables)
 	case *jobv1.Work_Action:
 		if len(r.cfg.Helper) < 2 {
 			return nil, errNoHelper
 		}
-		in.argv = slices.Concat(r.cfg.Helper[:1], r.cfg.Helper[2:], []string{helperArg})
+		invoked.argv = slices.Concat(r.cfg.Helper[:1], r.cfg.Helper[2:], []string{helperArg})
 		journal, err = openJournal(opts.journal, what.Action)
 		defer journal.Close()
 	default:
-		in, err = invokeCommand(user, work.GetCommand().GetArgv(), variables)
+		invoked, err = invokeCommand(user, work.GetCommand().GetArgv(), variables)
 	}
 	if err != nil {
 		return nil, err
@@ -52,11 +52,11 @@ func (r *Runner) startWork(user User, work *jobv1.Work, variables []string, mark
 	if err != nil {
 		return nil, err
 	}
-	if p, err = startProcess(user, in.argv, mergeEnvironment(variables, in.variables), journal, output, mark, opts.outlives); err != nil {
+	if p, err = startProcess(user, invoked.argv, mergeEnvironment(variables, invoked.variables), journal, output, mark, opts.outlives); err != nil {
 		return nil, err
 	}
 
-	if err := p.writeRunFiles(in.files); err != nil {
+	if err := p.writeRunFiles(invoked.files); err != nil {
 		p.release(attemptIsOver)
 		return nil, fmt.Errorf("write the script: %w", err)
 	}

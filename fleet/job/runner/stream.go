@@ -83,10 +83,10 @@ func (d *orderDispatcher) serveStream(ctx context.Context, program job.Program) 
 			case <-d.toSend:
 			}
 			d.mu.Lock()
-			out := d.outgoing
+			message := d.outgoing
 			d.outgoing = &agentlessv1.Orders{}
 			d.mu.Unlock()
-			if program.Send(out) != nil { // Receive returns the error
+			if program.Send(message) != nil { // Receive returns the error
 				return
 			}
 		}
@@ -164,6 +164,7 @@ func (d *orderDispatcher) recordSteps(steps []*agentlessv1.Step) {
 	sending := map[*orderSet][]*order{}
 	for _, step := range steps {
 		o := d.inProgram[step.GetId()]
+		// The order is no longer with the program, so its command must not be sent.
 		if o == nil {
 			d.outgoing.Refused = append(d.outgoing.Refused, step.GetId())
 			continue

@@ -146,10 +146,10 @@ func (a *attempt) publishOutput(output *spool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	l := a.entry.live[a.key]
+	live := a.entry.live[a.key]
 	a.output = output
-	l.output = output
-	output.readers = &l.readers
+	live.output = output
+	output.readers = &live.readers
 	a.notifyWaiters()
 }
 
@@ -219,8 +219,8 @@ func (a *attempt) awaitOutcome(ctx context.Context) *jobv1.Result {
 		a.endedNormally = watched.timedOut
 		return watched.stopped
 	case (!ended || status.bySignal()) && readJournal(a.journal).hasCheckpoint():
-		// The machine is probably going down, and the action resumes from its checkpoint after the
-		// boot.
+		// An action was killed after it had saved a checkpoint. The machine is probably going down,
+		// and the action resumes from that checkpoint after the boot.
 		a.process.release(attemptIsOver)
 		deadline := time.After(a.timeLeft(a.process.record))
 		a.process = nil
@@ -233,9 +233,11 @@ func (a *attempt) awaitOutcome(ctx context.Context) *jobv1.Result {
 			return a.interruptedResult("its process was killed, and the machine did not restart within the timeout")
 		}
 	case !ended:
+		// The wrapper has died without writing an exit status.
 		a.process.killTree()
 		return a.interruptedResult("its processes were killed")
 	case status.stopped && status.bySignal():
+		// The wrapper received a signal as well as the program.
 		end := a.interruptedResult("it was told to end, as when the machine shuts down")
 		end.Exit = &status.code
 		return end

@@ -31,19 +31,19 @@ func (p *process) terminateTree(ctx context.Context, withinGrace func(waited tim
 		return all
 	}
 
-	asked := false
+	hasSentSIGTERM := false
 	for began := time.Now(); withinGrace(time.Since(began)); {
-		left := others()
-		if len(left) == 0 {
+		remaining := others()
+		if len(remaining) == 0 {
 			break
 		}
-		for pid, s := range left {
-			if !asked && (!programOnly || s.parent == leader) {
+		for pid, s := range remaining {
+			if !hasSentSIGTERM && (!programOnly || s.parent == leader) {
 				_ = unix.Kill(pid, unix.SIGTERM)
 				_ = unix.Kill(pid, unix.SIGCONT)
 			}
 		}
-		asked = true
+		hasSentSIGTERM = true
 		if !retry.Pause(ctx, min(20*time.Millisecond+time.Since(began)/20, time.Second)) {
 			return false
 		}
@@ -109,6 +109,8 @@ func killAll(leader int, mark string) {
 			}
 			stopped[pid] = true
 			foundNew = true
+			// Stop the whole process group too, if the process is in the run's session or leads a
+			// session of its own.
 			if s.group > 1 && (s.session == leader || s.session == pid) {
 				_ = unix.Kill(-s.group, unix.SIGSTOP)
 			}
@@ -157,6 +159,7 @@ func findRunProcesses(leader int, mark string) map[int]stat {
 		}
 	}
 
+	// Add all descendants of the processes found so far.
 	for i := 0; i < len(queue); i++ {
 		if _, seen := found[queue[i]]; !seen {
 			found[queue[i]] = all[queue[i]]

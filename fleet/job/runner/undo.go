@@ -34,6 +34,8 @@ func probationOf(w *jobv1.Work) (limit, steady time.Duration) {
 func (a *attempt) runWithProbation(ctx context.Context) *jobv1.Result {
 	state := proto.CloneOf(a.run.GetProbation())
 	isFirstStart := state == nil
+	// Work that will not start needs no probation. That is so if the job is refused, or if the
+	// machine has rebooted since the attempt was claimed.
 	willNotStart := isFirstStart && (a.refusal != nil || a.run.GetBoot() != a.boot)
 	if a.job.Work.GetUndo() == nil || willNotStart {
 		return a.runWork(ctx)
@@ -55,7 +57,8 @@ func (a *attempt) runWithProbation(ctx context.Context) *jobv1.Result {
 	}
 
 	// End is the work's result, and Failure the reason to undo the work. If End is already set, the
-	// node has restarted since the work ended.
+	// node has restarted since the work ended. Too many such restarts are also a reason to undo the
+	// work.
 	if state.GetEnd() == nil {
 		state.End, state.Failure = a.runWorkWhileReachable(ctx)
 		if state.GetEnd() == nil || (isFirstStart && !a.started) { // the node stops, or there is nothing to undo
@@ -70,6 +73,7 @@ func (a *attempt) runWithProbation(ctx context.Context) *jobv1.Result {
 		a.saveProbation(state)
 	}
 
+	// Unless the work already has to be undone, wait for the machine to be steadily reachable.
 	if state.GetFailure() == "" {
 		limit, steady := a.probation(a.job.Work)
 		switch err := probation.Await(ctx, limit, steady, a.checkReachability); {
@@ -118,6 +122,8 @@ func (a *attempt) prepareProbation(ctx context.Context, p *jobv1.LedgerProbation
 		return a.notStartedResult(fmt.Errorf("its undo script cannot run: %w", err))
 	}
 
+	// Record how open the firewall is before the work: in both directions, only outwards, or not at
+	// all.
 	p.FirewallWasClosed = a.firewallStaysClosed(ctx, a.cfg.FirewallOpen)
 	p.FirewallLetOut = p.GetFirewallWasClosed() && !a.firewallStaysClosed(ctx, a.cfg.FirewallLetsOut)
 	if ctx.Err() != nil {
@@ -159,7 +165,7 @@ func (a *attempt) firewallStaysClosed(ctx context.Context, check FirewallCheck) 
 
 // checkReachability probes the machine once. A firewall that the work has closed counts as being
 // cut off: the node is then still reachable, but the host's other services are not. The reading is
-// empty on success; otherwise Lack describes the problem.
+// empty on success. Otherwise Problem says what is wrong, and Silent that no answer came at all.
 func (a *attempt) checkReachability(ctx context.Context) (probation.Reading, error) {
 	if !a.cfg.Reachable(ctx, a.probingNodes()...) {
 		return probation.Reading{Problem: "could not be reached", Silent: true}, nil
@@ -260,6 +266,7 @@ func (a *attempt) runUndoScript(ctx context.Context, failure string) *jobv1.Resu
 	end := a.interruptedResult("it did not come to its end in several tries")
 	for a.endedNormally = false; !a.endedNormally; {
 		p := a.run.GetProbation()
+		// Count a new try, unless the script may still be running from before the node restarted.
 		if a.run.GetProcess() == nil || a.run.GetBoot() != a.boot {
 			p.Tries++
 			if p.GetTries() > probation.MaxRestarts {
