@@ -21,6 +21,7 @@ func (m machine) eraseFolder(ctx context.Context, folder string) (summary string
 	if !filepath.IsAbs(root) {
 		return "", errors.New("it is a path of another operating system")
 	}
+	// m.Root is the root of the machine's file system, which tests replace.
 	if root == "/" {
 		root = m.Root
 	}
@@ -31,6 +32,7 @@ func (m machine) eraseFolder(ctx context.Context, folder string) (summary string
 	}
 	defer parent.Close()
 
+	// Descend one name at a time. At the end, dir is the folder to erase, and parent contains it.
 	dir := parent
 	for _, name := range names {
 		parent = dir
@@ -110,6 +112,7 @@ func (e *eraser) emptyFolder(ctx context.Context, dir *os.Root, path string) {
 	}
 
 	list, err := dir.Open(".")
+	// A folder that no longer exists is not a failure, but has nothing to delete either.
 	if e.recordFailure(path, err) || err != nil {
 		return
 	}
@@ -122,6 +125,7 @@ func (e *eraser) emptyFolder(ctx context.Context, dir *os.Root, path string) {
 			return
 		}
 
+		// Empty a subfolder first. The entry itself is removed only if nothing in it has failed.
 		failuresBefore := e.failures
 		entry := filepath.Join(path, name)
 		if info, err := dir.Lstat(name); err == nil && info.IsDir() {

@@ -71,6 +71,7 @@ const (
 // enableFirewall closes the ports that nothing listens on. Everything that works now keeps working,
 // so it cannot lock anybody out.
 func (m machine) enableFirewall(ctx context.Context, c job.Call) error {
+	// m.Command returns nil for a program that is not installed.
 	for _, other := range []string{"ufw", "firewalld"} {
 		if m.Command(ctx, other) != nil { // ports opened in that firewall would stay closed in ours
 			return fmt.Errorf("this machine has %s; allow sshd and warren's ports there, and switch it on", other)
@@ -162,6 +163,7 @@ func (m machine) sshdPorts() (all []int, err error) {
 	ports, portsErr := m.SSHDSettings("Port")
 	addresses, addressesErr := m.SSHDSettings("ListenAddress")
 	for _, word := range slices.Concat(ports, addresses) {
+		// Take the port from HOST:PORT or [IPV6]:PORT. An address without a port is skipped below.
 		if strings.Count(word, ":") == 1 || strings.Contains(word, "]:") {
 			i := strings.LastIndex(word, ":")
 			word = word[i+1:]

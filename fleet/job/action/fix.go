@@ -52,7 +52,9 @@ func (m machine) fixPosture(ctx context.Context, c job.Call) error {
 func (m machine) fixCheck(ctx context.Context, c job.Call, before *fleetv1.PostureCheck, inv *fleetv1.Inventory) error {
 	id := before.GetId()
 	switch {
-	case id == posture.FirewallDrift && posture.FiltersPackets(inv.GetFirewall()): // the earlier rules may be known only to the node
+	case id == posture.FirewallDrift && posture.FiltersPackets(inv.GetFirewall()):
+		// The current rules are accepted whatever the drift check says here, since the earlier
+		// rules may be known only to the node.
 		return m.acceptFirewall(ctx, c)
 	case before.GetState() == fleetv1.PostureState_POSTURE_STATE_UNKNOWN:
 		return fmt.Errorf("left alone, since its state is unknown: %s", before.GetReason())

@@ -110,6 +110,7 @@ func checkResize(a *jobv1.Action) error {
 		}
 	}
 
+	// Exactly one of the two must be given: the instance type (size), or processors and memory.
 	size := options["size"]
 	stop := options["stop"]
 	switch {

@@ -240,6 +240,8 @@ func (m machine) countDown(ctx context.Context, c job.Call, verb string, n Notic
 		fmt.Fprintf(c.Stdout, "will %s in %s\n", verb, formatDelay(n.Delay))
 	}
 
+	// left is the time that remains. Each round warns the users, and sleeps until the next warning
+	// is due.
 	left := n.Delay
 	for _, next := range []time.Duration{15 * time.Minute, 5 * time.Minute, time.Minute, 0} {
 		if left > next && ctx.Err() == nil {
@@ -249,6 +251,8 @@ func (m machine) countDown(ctx context.Context, c job.Call, verb string, n Notic
 		}
 	}
 
+	// The job can still be cancelled while the last warning is shown, so ctx is checked again after
+	// it.
 	if ctx.Err() == nil {
 		warn("now")
 	}

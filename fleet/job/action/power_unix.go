@@ -91,6 +91,7 @@ func (m machine) powerCommand(ctx context.Context, verb string) ([]string, error
 	}
 
 	switch {
+	// m.Root is "/" except in tests, which need not run as root.
 	case m.Root == "/" && os.Geteuid() != 0:
 		return nil, errors.New("only root can take the machine down; try again with --user root")
 	case m.Command(ctx, command[0]) == nil:
@@ -127,6 +128,7 @@ func (m machine) notifyUsers(ctx context.Context, text string) {
 	defer cancel()
 
 	_, _ = m.runProgram(ctx, text+"\n", "wall")
+	// Each logged-in user has a session bus, on which notify-send has to run as that user.
 	buses, _ := filepath.Glob(m.hostPath("/run/user/*/bus"))
 	for _, bus := range buses {
 		folder, err := os.Stat(filepath.Dir(bus))

@@ -23,6 +23,8 @@ type processSelector struct {
 
 func parseProcessSelector(word string) (processSelector, error) {
 	number, name, hasColon := strings.Cut(word, ":")
+	// A word is a name unless its part before the colon is a number. A number with a sign is
+	// refused below.
 	if digits := strings.TrimLeft(number, "+-"); digits == "" || strings.Trim(digits, "0123456789") != "" {
 		if word == "" || len(word) > 255 {
 			return processSelector{}, fmt.Errorf("%.40q is not the name of a process", word)
@@ -54,19 +56,19 @@ func signalName(a *jobv1.Action) (string, error) {
 }
 
 func checkKill(a *jobv1.Action) error {
-	pids := 0
+	pidCount := 0
 	for _, word := range a.GetArgs() {
 		selector, err := parseProcessSelector(word)
 		if err != nil {
 			return err
 		}
-		pids += min(selector.pid, 1)
+		pidCount += min(selector.pid, 1)
 	}
 
 	switch {
 	case len(a.GetArgs()) == 0:
 		return errors.New("name the processes, as PID, PID:NAME or NAME")
-	case pids > 0 && pids < len(a.GetArgs()): // "812 nginx" would end every nginx
+	case pidCount > 0 && pidCount < len(a.GetArgs()): // "812 nginx" would end every nginx
 		return errors.New("give either pids or names; for one process of a name, use PID:NAME")
 	}
 
@@ -119,19 +121,19 @@ func (m machine) killProcesses(ctx context.Context, c job.Call) error {
 		return err
 	}
 
-	var all, signalled []process
+	var selected, signalled []process
 	findErr := tryEach(ctx, c.GetArgs(), func(word string) error {
 		selector, err := parseProcessSelector(word)
 		if err != nil {
 			return err
 		}
 		found, err := selector.findProcesses()
-		all = append(all, found...)
+		selected = append(selected, found...)
 		return err
 	})
 
-	slices.SortFunc(all, func(a, b process) int { return cmp.Compare(a.pid, b.pid) })
-	signalErr := tryEach(ctx, slices.Compact(all), func(p process) error {
+	slices.SortFunc(selected, func(a, b process) int { return cmp.Compare(a.pid, b.pid) })
+	signalErr := tryEach(ctx, slices.Compact(selected), func(p process) error {
 		err := p.sendSignal(signal)
 		if err == nil {
 			signalled = append(signalled, p)
@@ -140,7 +142,8 @@ func (m machine) killProcesses(ctx context.Context, c job.Call) error {
 	})
 	err = errors.Join(findErr, signalErr)
 
-	const timeout, step = 10, 0.05 // seconds
+	// Wait for the processes to end, if the signal should end them. Both times are in seconds.
+	const timeout, step = 10, 0.05
 	terminates := signal == "TERM" || signal == "KILL"
 	if terminates {
 		for waited := 0.0; waited < timeout && slices.ContainsFunc(signalled, process.isRunning) && m.sleepSeconds(ctx, step); {
@@ -148,6 +151,7 @@ func (m machine) killProcesses(ctx context.Context, c job.Call) error {
 		}
 	}
 
+	// Report what has become of each process.
 	for _, p := range signalled {
 		change := &jobv1.Change{Kind: "process", Subject: p.String(), Before: "running", After: "sent SIG" + signal}
 		switch {

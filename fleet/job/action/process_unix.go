@@ -30,15 +30,16 @@ func readProcess(pid int) (process, bool) {
 	stat, _ := os.ReadFile(procFile(pid, "stat"))
 	_, rest, _ := strings.Cut(string(stat), " (")
 	end := strings.LastIndex(rest, ") ") // a name may have brackets
-	f := strings.Fields(rest[end+1:])
-	if end < 0 || len(f) <= started {
+	fields := strings.Fields(rest[end+1:])
+	if end < 0 || len(fields) <= started {
 		return process{}, false
 	}
 
-	bits, _ := strconv.ParseUint(f[flags], 10, 64)
-	isDead := f[state] == "Z" || f[state] == "X"
-	ended := isDead && (f[threads] == "1" || f[threads] == "0")
-	return process{pid, rest[:end], f[started], bits&kernelThread != 0}, !ended
+	bits, _ := strconv.ParseUint(fields[flags], 10, 64)
+	// A process whose first thread is dead still runs as long as it has other threads.
+	isDead := fields[state] == "Z" || fields[state] == "X"
+	ended := isDead && (fields[threads] == "1" || fields[threads] == "0")
+	return process{pid, rest[:end], fields[started], bits&kernelThread != 0}, !ended
 }
 
 // hasName reports whether the process has the name. For a name that the kernel has truncated, it

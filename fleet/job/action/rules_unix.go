@@ -19,12 +19,14 @@ import (
 // requireLongPasswords sets the minimum password length in PAM. It applies only to new passwords,
 // so nobody's login changes.
 func (m machine) requireLongPasswords() error {
+	// The password stack is the PAM file with the rules for changing a password.
 	file := m.PasswordStack()
 	lines := strings.Split(m.readText(file), "\n")
 	lineOfModule := func(module string) int {
 		return slices.IndexFunc(lines, func(line string) bool { return inventory.PasswordModule(line) == module })
 	}
 
+	// If the stack uses pam_pwquality, set the length in that module's own settings file.
 	i := lineOfModule("pam_pwquality.so")
 	if i >= 0 && !strings.Contains(lines[i], "minlen=") { // an argument would win over the file
 		kept := slices.DeleteFunc(slices.Collect(strings.Lines(m.readText(inventory.PasswordQualityFile))), func(line string) bool {
@@ -33,6 +35,8 @@ func (m machine) requireLongPasswords() error {
 		return m.writeFile(inventory.PasswordQualityFile, fmt.Sprintf("%sminlen = %d\n", withFinalNewline(strings.Join(kept, "")), posture.MinPasswordLength), 0o644)
 	}
 
+	// Otherwise set the length as an argument on the module's line in the stack, or on that of
+	// pam_unix.
 	if i < 0 {
 		i = lineOfModule("pam_unix.so")
 	}
@@ -98,6 +102,8 @@ func (m machine) lockGNOME(ctx context.Context, seconds int) error {
 		err = os.Chmod(m.hostPath("/etc/dconf/db/warren"), 0o644)
 	}
 
+	// Add the database to the profile, unless it is already there. A new profile starts from the
+	// distribution's default.
 	sources := cmp.Or(m.readText(profile), m.readText("/usr/share/dconf/profile/user"), "user-db:user")
 	if err != nil || slices.Contains(strings.Fields(m.readText(profile)), database) {
 		return err
@@ -107,6 +113,8 @@ func (m machine) lockGNOME(ctx context.Context, seconds int) error {
 
 // lockKDE sets the screen lock's keys and marks them immutable. It keeps the file's other settings.
 func (m machine) lockKDE(seconds int) error {
+	// The new keys go at the start of the section [Daemon], and its old keys are left out. [$i]
+	// marks a key as immutable.
 	pendingKeys := fmt.Sprintf("Autolock[$i]=true\nTimeout[$i]=%d\n", max(1, seconds/60))
 	var out strings.Builder
 	inDaemonSection := false

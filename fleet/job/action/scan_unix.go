@@ -66,6 +66,7 @@ func (m machine) scanForViruses(ctx context.Context, c job.Call) error {
 	err = cmd.Wait()
 	complete := err == nil || (cmd.ProcessState.ExitCode() == 1 && total > 0) // exit code 1 means that it found malware
 
+	// Only a complete scan replaces the earlier findings under its paths.
 	var rescanned []string
 	if complete {
 		rescanned = paths

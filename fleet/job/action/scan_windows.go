@@ -142,6 +142,7 @@ func readDefender(r io.Reader, out io.Writer) (findings []winsys.ScanFinding, fo
 func (m machine) logFindings(found []winsys.ScanFinding, path string, complete bool) error {
 	folded := func(p string) string { return strings.ToLower(strings.TrimSuffix(filepath.Clean(p), `\`)) + `\` }
 	earlier, _ := winsys.ScanFindings(m.scanLog) // a damaged log is started again
+	// A file that is found again keeps the time at which it was first found.
 	for _, old := range earlier {
 		switch i := slices.IndexFunc(found, func(f winsys.ScanFinding) bool { return f.Path == old.Path }); {
 		case i >= 0:

@@ -89,6 +89,8 @@ func splitFolder(path string) (root string, names []string, _ error) {
 		}
 	}
 
+	// Refuse the system's top-level folders. A few folders under /var hold users' data, and may be
+	// erased.
 	systemFolders := []string{"bin", "boot", "dev", "efi", "etc", "lib", "lib32", "lib64", "libx32", "nix", "proc", "run", "sbin", "snap", "sys", "sysroot", "usr", "var"}
 	if isWindows {
 		systemFolders = []string{"windows", "program files", "program files (x86)", "programdata", "boot", "efi", "recovery", "system volume information"}

@@ -31,6 +31,8 @@ func (m machine) lockAccounts(ctx context.Context, onLocked func(name string)) (
 	problems := []error{m.writeFile("/etc/nologin", "This computer was reported lost, and is locked.\n", 0o644)}
 	var uids []string
 	for _, name := range slices.Sorted(maps.Keys(users)) {
+		// These are column numbers: expires in shadow(5), id and shell in passwd(5), and password
+		// in both.
 		const (
 			password = 1
 			id       = 2
@@ -43,6 +45,8 @@ func (m machine) lockAccounts(ctx context.Context, onLocked func(name string)) (
 			continue
 		}
 
+		// An account without a row in /etc/shadow may have its password in /etc/passwd, where "x"
+		// only refers to the shadow file.
 		acceptsPassword := func(shadowRow []string) bool {
 			if shadowRow != nil {
 				return !isLocked(shadowRow[password])
@@ -59,6 +63,7 @@ func (m machine) lockAccounts(ctx context.Context, onLocked func(name string)) (
 			args = append(args, "--expiredate", "1970-01-02")
 			uids = append(uids, user[id])
 		}
+		// Lock the account, and read /etc/shadow again to confirm it.
 		_, err = m.runProgram(ctx, "", "usermod", append(args, "--", name)...)
 		rowAfter := m.readAccountTable("/etc/shadow")[name]
 		isPasswordLocked := rowAfter != nil && !acceptsPassword(rowAfter)

@@ -102,6 +102,7 @@ func logOffAll(ctx context.Context) error {
 	const wait = 1
 	sessions, err := winsys.Sessions()
 	return errors.Join(err, tryEach(ctx, sessions, func(s winsys.Session) error {
+		// Only a session with a user has a token. Session 0 is that of the services.
 		var user windows.Token
 		if err := windows.WTSQueryUserToken(s.ID, &user); err == nil {
 			_ = user.Close()

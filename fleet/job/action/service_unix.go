@@ -52,12 +52,12 @@ func (m machine) checkServiceManager() error {
 
 // changeService applies v to one service with systemctl, and checks the state afterwards.
 func (m machine) changeService(ctx context.Context, c job.Call, v serviceVerb, name string) error {
-	id, err := unitName(name)
+	fullName, err := unitName(name)
 	if err != nil {
 		return err
 	}
 
-	before, err := m.readUnit(ctx, id)
+	before, err := m.readUnit(ctx, fullName)
 	switch {
 	case err != nil:
 		return err
@@ -72,14 +72,14 @@ func (m machine) changeService(ctx context.Context, c job.Call, v serviceVerb, n
 	}
 
 	if v.startsService() && before.active == "failed" {
-		_, _ = m.runProgram(ctx, "", "systemctl", "reset-failed", "--", id) // lifts the start limit; if not, the next call fails
+		_, _ = m.runProgram(ctx, "", "systemctl", "reset-failed", "--", fullName) // lifts the start limit; if not, the next call fails
 	}
-	_, controlErr := m.runProgram(ctx, "", "systemctl", "--no-ask-password", string(v), "--", id)
+	_, controlErr := m.runProgram(ctx, "", "systemctl", "--no-ask-password", string(v), "--", fullName)
 	if controlErr == nil && v.startsService() {
 		m.sleepSeconds(ctx, 1) // most services count as started before they have read their settings
 	}
 
-	after, err := m.readUnit(ctx, id)
+	after, err := m.readUnit(ctx, fullName)
 	if err != nil {
 		return errors.Join(controlErr, err)
 	}
@@ -94,9 +94,9 @@ func (m machine) changeService(ctx context.Context, c job.Call, v serviceVerb, n
 	case controlErr != nil:
 		return fmt.Errorf("%s %s: %w", v, name, controlErr)
 	case v.startsService() && state == "failed":
-		return fmt.Errorf("%s was started and has failed; see journalctl -u %s", name, id)
+		return fmt.Errorf("%s was started and has failed; see journalctl -u %s", name, fullName)
 	case enableHadNoEffect, disableHadNoEffect:
-		return fmt.Errorf("%s is %s, which systemctl %s does not change; see systemctl cat %s", name, state, v, id)
+		return fmt.Errorf("%s is %s, which systemctl %s does not change; see systemctl cat %s", name, state, v, fullName)
 	}
 
 	fmt.Fprintf(c.Stdout, "%s is %s\n", name, state)

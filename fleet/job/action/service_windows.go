@@ -41,6 +41,7 @@ func openService(manager *mgr.Mgr, name string, v serviceVerb) (windowsService, 
 	if err != nil {
 		return windowsService{}, fmt.Errorf("list services: %w", err)
 	}
+	// Look for the exact name first, and only then treat underscores as wildcards.
 	found := slices.DeleteFunc(slices.Clone(all), func(installed string) bool { return !strings.EqualFold(installed, name) })
 	if len(found) == 0 {
 		found = slices.DeleteFunc(all, func(installed string) bool {
@@ -163,7 +164,7 @@ func (m machine) controlService(ctx context.Context, c job.Call, s windowsServic
 	if err != nil {
 		return err
 	}
-	var all []windowsService
+	var toStop []windowsService
 	for _, name := range dependents {
 		if err := v.protectOwnUnit(name + ".service"); err != nil {
 			return err
@@ -174,15 +175,15 @@ func (m machine) controlService(ctx context.Context, c job.Call, s windowsServic
 		}
 		defer d.Close()
 		fmt.Fprintf(c.Stdout, "%s depends on %s, and has to %s too\n", maskUnprintable(name), s.Name, v)
-		all = append(all, d)
+		toStop = append(toStop, d)
 	}
-	all = append(all, s)
+	toStop = append(toStop, s)
 
-	for i := 0; i < len(all) && err == nil; i++ {
-		err = m.stopService(ctx, all[i])
+	for i := 0; i < len(toStop) && err == nil; i++ {
+		err = m.stopService(ctx, toStop[i])
 	}
 	if v == restart {
-		for _, one := range slices.Backward(all) {
+		for _, one := range slices.Backward(toStop) {
 			err = errors.Join(err, m.startService(ctx, one))
 		}
 	}
