@@ -13,6 +13,7 @@ func (c *Catalog) AcceptedCVEs(id string) []string {
 		return nil
 	}
 
+	// Without acceptances as its argument, OpenCVEs includes the accepted vulnerabilities too.
 	open := slices.Clone(c.assessMember(m, id, c.Feeds()).OpenCVEs(nil))
 	return slices.DeleteFunc(open, func(cve string) bool { return accepted[cve] == nil })
 }

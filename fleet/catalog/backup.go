@@ -59,6 +59,8 @@ func readSensorRecords(path string) (content []byte, isIntact bool) {
 	sensors := map[string]*fleetv1.CatalogDevice{}
 	file := recordFile{path: path}
 	damaged, err := file.scanRecords(func(d *fleetv1.CatalogDevice, _ recordSpan) {
+		// A later record replaces the earlier ones. One with neither a sensor nor desired settings
+		// means that there is nothing to back up for this device.
 		if d.GetInventory().GetSensor() == nil && d.GetDesired() == nil {
 			delete(sensors, d.GetId())
 			return

@@ -20,6 +20,7 @@ const maxAge = 366 * 24 * time.Hour
 // receipt is empty.
 func (c *Catalog) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	m, row := c.findMachine(b.GetNode())
+	// Only members deliver batches. Polled is set in the row of a device without an agent.
 	if m == nil || row.GetPolled() != nil {
 		return nil, rpc.Refuse(connect.CodeUnavailable, "again in a moment", "this controller does not know the machine yet")
 	}

@@ -123,6 +123,8 @@ func (c *Catalog) ensureSet(key setKey) *deviceSet {
 // setOf returns the set to which a device with this ID would belong, or nil if there is none.
 func (c *Catalog) setOf(id string) *deviceSet {
 	source := c.currentRoster().Agentless.Source(id)
+	// The device is in no set if its source has none, if it stands for the source itself, or if id
+	// is not a valid device ID.
 	if source == nil || source.GetId() == id || fleet.SourceOf(id) == "" {
 		return nil
 	}
@@ -205,11 +207,14 @@ func (c *Catalog) Admit(id string) bool {
 	switch {
 	case d != nil && d.hasInventory():
 		return true
+	// The device has its room already, and its inventory is awaited. If that is overdue, Recall
+	// asks the pollers to send their inventories again.
 	case d != nil && d.awaitedAt != 0:
 		if time.Since(time.UnixMilli(d.awaitedAt)) < inventoryOverdueAfter {
 			return true
 		}
 		s.lastOverdue = time.Now()
+	// The device needs room, but the source's limit or the set's own limit is reached.
 	case s.withInventory+s.awaited >= limit, d == nil && len(s.devices) >= maxSetDevices:
 		s.lastRefused = time.Now()
 		return false
@@ -288,6 +293,7 @@ func (s *deviceSet) deviceSummary(id string, withValues bool) *fleetv1.DeviceSum
 		return d.summary
 	}
 
+	// Make a shallow copy, so that the stored summary stays without the values.
 	out := (&setDevice{summary: d.summary}).editSummary()
 	out.Readings = d.readingsWithValues()
 	return out
@@ -380,6 +386,7 @@ func (s *deviceSet) pruneDevices(now time.Time) {
 		hasRecentEvent := now.Sub(time.UnixMilli(d.newestEvent)) < awaitedRetention
 		switch {
 		case inUse, hasRecentEvent: // keep the device
+		// A device that was never removed has a removedAt of 0, and so is dropped here too.
 		case now.Sub(time.UnixMilli(d.removedAt)) > removedRetention:
 			drop(d)
 		default:

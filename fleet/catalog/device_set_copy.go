@@ -77,6 +77,9 @@ func (c *Catalog) Recall(source *fleetv1.Machine, cursor []byte) (*agentlessv1.R
 			switch {
 			case d.GetInventory() != nil:
 				out.Devices = append(out.Devices, known)
+			// The device has been removed, so the poller is told that it is gone. Left means that
+			// the device left its source and may return, so the poller also gets its desired
+			// settings.
 			case d.GetRemoved() != nil && d.GetKey() != "":
 				inv := &fleetv1.Inventory{Origin: &fleetv1.Origin{Key: d.GetKey()}}
 				if d.GetLeft() {
@@ -91,6 +94,7 @@ func (c *Catalog) Recall(source *fleetv1.Machine, cursor []byte) (*agentlessv1.R
 	}
 
 	set.mu.Lock()
+	// Lacking asks the poller to send all inventories again.
 	out.Lacking = set.awaited > 0 && time.Since(set.lastOverdue) < resendRequestPeriod
 	set.mu.Unlock()
 
@@ -116,6 +120,9 @@ func (p *peer) copyDeviceSet(ctx context.Context, source *fleetv1.Machine, entry
 		return nil
 	}
 	set := p.ensureSet(setKeyOf(source))
+	// The mark of a device set holds the peer's epoch as its stream, and the set's version as its
+	// sequence number; see publishVersion. There is nothing to copy if the cursor has reached that
+	// version.
 	if cursor := set.copyCursors[p.id]; cursor.GetEpoch() == peerMark.GetStream() && cursor.GetVersion() >= peerMark.GetSequence() {
 		return nil
 	}

@@ -26,6 +26,8 @@ const (
 func recordsOfPolls(b *fleetv1.Batch, polls []Poll) (records []*fleetv1.CatalogDevice) {
 	lastSequence := map[string]uint64{}
 	for _, p := range polls {
+		// One entry can yield several events or marks for a device, so each gets a sequence number
+		// of its own; see eventIndexBits.
 		nextSequence := func() uint64 {
 			lastSequence[p.GetDevice()] = max(p.Sequence<<eventIndexBits, lastSequence[p.GetDevice()]+1)
 			return lastSequence[p.GetDevice()]
@@ -38,12 +40,16 @@ func recordsOfPolls(b *fleetv1.Batch, polls []Poll) (records []*fleetv1.CatalogD
 			for _, e := range p.GetEvents()[max(0, len(p.GetEvents())-maxSetEvents):] {
 				d.Events = append(d.Events, &fleetv1.CatalogEvent{Stream: b.GetStream(), Sequence: nextSequence(), Time: at, Event: e})
 			}
+		// The device is gone. If the poll still has an inventory, the device has only left its
+		// source and may return, so its desired settings are kept.
 		case p.GetGone():
 			d.Removed = &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: nextSequence(), Time: at}
 			d.Left = p.GetInventory() != nil
 			d.Desired = p.GetInventory()
 			d.Key = p.GetInventory().GetOrigin().GetKey()
 		default:
+			// First is when the device was first reported, and Named is when it was first reported
+			// with its present label.
 			d.Inventory = p.GetInventory()
 			d.First = at
 			d.Named = at
@@ -170,6 +176,8 @@ func mergeDesiredOfDeparted(into, incoming *fleetv1.CatalogDevice) {
 		return
 	}
 
+	// The incoming desired settings count only if they come with a removal that is not older than
+	// the one in force.
 	if !isLater(into.GetRemoved(), incoming.GetRemoved()) {
 		desired = desiredSettingsOf(desired, incoming.GetDesired())
 	}

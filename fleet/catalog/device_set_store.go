@@ -24,6 +24,7 @@ const devicesPrefix, latestPrefix = "devices-", "latest-"
 // loadSets reads the device sets in the folder of a source. It runs before other goroutines can use
 // c.
 func (c *Catalog) loadSets(source string) error {
+	// The folder of a member, whose ID names no source, has no device sets.
 	if fleet.SourceOf(source) == "" {
 		return nil
 	}
@@ -127,6 +128,8 @@ func (s *deviceSet) mergeWithStored(incoming []*fleetv1.CatalogDevice, limit int
 		}
 
 		switch {
+		// There is no room: either for another device with an inventory, or for another device at
+		// all.
 		case hasInventory && !hadInventory && withInventory >= limit, isNew && total >= maxSetDevices:
 			s.mu.Lock()
 			s.lastRefused = time.Now()
@@ -141,6 +144,8 @@ func (s *deviceSet) mergeWithStored(incoming []*fleetv1.CatalogDevice, limit int
 			changed = append(changed, after)
 		}
 
+		// A setting has newly been marked as a password, so the replaced record may still contain
+		// its value.
 		if hadInventory && len(secretSettings(after.GetInventory())) > len(secretSettings(before.GetInventory())) {
 			s.file.holdsSecret = true
 		}

@@ -46,6 +46,7 @@ func (c *Catalog) addEvents(m *machine, id string, mark *fleetv1.CatalogMark, in
 	}
 
 	events := mergeEvents(stored.GetEvents(), incoming.GetEvents())
+	// A device without an agent can have several pollers, which may report the same event.
 	if fleet.SourceOf(id) != "" {
 		events = dropDuplicateEvents(events)
 	}
@@ -145,6 +146,8 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 		}
 
 		isHidden := func(time int64) bool { return scope.HidesPast(row, time) }
+		// Tell the caller up to what time the answer may be incomplete, because events of a wanted
+		// class were dropped.
 		for class, time := range s.droppedUntilOfDevice(d.id, stored) {
 			if time >= req.GetSince() && !isHidden(time) && wantsClass(req, class) {
 				out.DroppedUntil = max(out.GetDroppedUntil(), time)
@@ -190,8 +193,11 @@ func (c *Catalog) devicesWithEvents(ids []string, scope fleet.Scope, since int64
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		switch m, row := c.findMachine(id); {
+		// Skip a device that is unknown or that the caller may not read.
 		case row == nil || !scope.Has(id):
-		case m == nil: // a device of a device set
+		case m == nil:
+			// A device of a device set has no mark that dates its newest event, so it is always a
+			// candidate.
 			out = append(out, eventCandidate{id, math.MaxInt64})
 		default:
 			if mark := c.laneMark(m, fleet.Events); mark != nil {

@@ -56,6 +56,8 @@ func (s service) Installed(ctx context.Context, req *fleetv1.InstalledRequest) (
 			found = append(found, matcher.findMatches(p.GetBundle())...)
 		}
 		slices.Sort(found)
+		// With a length of 0, IsListKnown is false if the packages are noted as unread. The stored
+		// list is then an earlier one.
 		outdated := !search.IsListKnown(d.Inventory, string(fleet.Packages), 0)
 		out.Machines = append(out.Machines, &fleetv1.InstalledOn{Node: node, Programs: slices.Compact(found), Outdated: outdated})
 	}

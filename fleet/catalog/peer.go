@@ -135,6 +135,7 @@ func (p *peer) isAhead(theirs, ours *fleetv1.CatalogMark) bool {
 func (p *peer) copyMachine(ctx context.Context, m *machine, row *fleetv1.Machine, entry *fleetv1.CatalogIndexEntry) error {
 	readings := entry.GetReadings()
 	lanes := storedLanes()
+	// A private machine shares nothing but its inventory.
 	if row.GetPrivate() {
 		readings = nil
 		lanes = []fleet.Lane{fleet.Inventory}
@@ -146,6 +147,8 @@ func (p *peer) copyMachine(ctx context.Context, m *machine, row *fleetv1.Machine
 
 	for _, lane := range lanes {
 		theirs, ours := entry.GetLanes()[string(lane)], p.laneMark(m, lane)
+		// The digests differ if the two controllers hold different events, even when neither is
+		// ahead.
 		if theirs != nil && (p.isAhead(theirs, ours) || theirs.GetDigest() != ours.GetDigest()) {
 			if err := p.copyLane(ctx, m, row, lane); err != nil {
 				return err

@@ -126,6 +126,7 @@ func (c *Catalog) DeliverPolled(b *fleetv1.Batch, polls []Poll) (*fleetv1.Receip
 	poller, _ := c.findMachine(b.GetNode())
 	lane := fleet.Lane(b.GetLane())
 	switch {
+	// A poller must be a known member. Only the ID of a device without an agent names a source.
 	case poller == nil || fleet.SourceOf(b.GetNode()) != "":
 		return nil, rpc.Refuse(connect.CodeUnavailable, "again in a moment", "this controller does not know the machine yet")
 	case lane != fleet.PolledInventories && lane != fleet.PolledEvents:
@@ -162,6 +163,7 @@ func (c *Catalog) storePolls(poller *machine, b *fleetv1.Batch, polls []Poll) (s
 	bySet := map[*deviceSet][]Poll{}
 	for _, p := range polls {
 		switch set := c.setOf(p.GetDevice()); {
+		// This poll is stored already.
 		case p.Sequence <= sequence:
 		case set != nil:
 			bySet[set] = append(bySet[set], p)
@@ -196,6 +198,8 @@ func (c *Catalog) storeDevicePolls(id string, b *fleetv1.Batch, polls []Poll) er
 	defer m.fileMu.Unlock()
 
 	var events []*fleetv1.CatalogEvent
+	// appendEvents numbers and sanitises the events of one poll. It takes only the last ones that
+	// fit into eventIndexBits.
 	appendEvents := func(p Poll, newEvents []*fleetv1.Event) {
 		for _, e := range newEvents[max(0, len(newEvents)-1<<eventIndexBits):] {
 			sequence := p.Sequence << eventIndexBits

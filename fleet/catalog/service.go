@@ -51,6 +51,7 @@ func (s service) callerScope(ctx context.Context) fleet.Scope {
 func (s service) Summaries(ctx context.Context, req *fleetv1.SummariesRequest) (*fleetv1.SummariesResponse, error) {
 	scope := s.callerScope(ctx)
 	out := &fleetv1.SummariesResponse{All: scope.All}
+	// Only the ID of a device without an agent names a source.
 	wanted := func(id string) bool { return (!req.GetAgentlessOnly() || fleet.SourceOf(id) != "") && scope.Has(id) }
 	out.Cursor, out.More = s.visitChanged(wanted, req.GetAfter(), func(m *machine) {
 		if !m.row.GetPolled().GetIsSource() {
@@ -61,6 +62,7 @@ func (s service) Summaries(ctx context.Context, req *fleetv1.SummariesRequest) (
 	for _, row := range s.currentRoster().Agentless.SourceList().GetDevices() {
 		if id := row.GetId(); row.GetPolled().GetIsSource() && scope.Has(id) {
 			out.Sources = append(out.Sources, recordOf(row))
+			// ManyRevision changes whenever one of the readable device sets does.
 			out.ManyRevision = out.GetManyRevision() + s.setIndex.Revision(fleet.SourceOf(id))
 		}
 	}

@@ -161,6 +161,7 @@ func (c *Catalog) deleteFormerMachines() {
 				lastActive = max(lastActive, mark.GetTime())
 			}
 		}
+		// An empty roster has not been filled yet, and does not show that any machine has left.
 		if len(c.roster.GetMachines()) > 0 && c.roster.Machine(id) == nil && now.Sub(time.UnixMilli(lastActive)) > removedRetention {
 			gone = append(gone, id)
 			delete(c.machines, id)

@@ -28,6 +28,7 @@ func summariseInventory(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, at int
 	if search.IsListKnown(inv, "services", len(inv.GetServices())) {
 		s.ServicesFailed = new(countInState(inv.GetServices(), (*fleetv1.SystemService).GetState, "failed"))
 	}
+	// The number of failing disks stays unknown unless the health of at least one disk is known.
 	health := (*fleetv1.Disk).GetHealth
 	if failing := countInState(inv.GetDisks(), health, "failing"); failing+countInState(inv.GetDisks(), health, "ok") > 0 {
 		s.DisksFailing = &failing

@@ -121,6 +121,8 @@ func (c *Catalog) openCVEs(id string) search.CVEs {
 	now := time.Now()
 	machine := vulnerability.Machine{Summary: c.Summary(id), Assessment: c.assessMember(m, id, c.Feeds()).Assessment}
 	cves := search.CVEs{Open: machine.Assessment.OpenCVEs(c.activeAcceptances(now)[id])}
+	// If the machine cannot be assessed now, the list stays incomplete, and the machine may have
+	// any other CVE.
 	if machine.UnknownReason(now) == "" {
 		cves.Complete = machine.Assessment.CheckedAll()
 		cves.MayHave = machine.Assessment.MayMiss
@@ -141,6 +143,7 @@ func (c *Catalog) assessMember(m *machine, id string, feeds *vulnerability.Feeds
 	d, err := c.readDevice(id, search.Lists)
 	next.facts = assessedFacts(d.Inventory)
 	switch {
+	// The error is handled below.
 	case err != nil:
 	case samePackages && old.facts == next.facts:
 		next.Assessment = old.Assessment

@@ -60,6 +60,8 @@ func (c *Catalog) Watch(ctx context.Context, members []*fleetv1.DeviceRecord, se
 		}
 	}
 	for _, row := range roster.Agentless.SourceList().GetDevices() {
+		// A row that stands for a broker or an account is no device itself. Its devices are
+		// evaluated by watchDeviceSets.
 		if !row.GetPolled().GetIsSource() {
 			c.watchDevice(ctx, recordOf(row), watchers)
 		}
@@ -177,6 +179,8 @@ func (w *watcher) evaluateDevice(ctx context.Context, d search.Device) {
 	switch {
 	case err != nil:
 		w.err = cmp.Or(w.err, err)
+	// The verdicts are ordered No, Undecided, Yes. So the minimum is Yes only if all cases match,
+	// and the maximum is No only if none does.
 	case slices.Min(verdicts) == search.Yes:
 		w.verdicts[id] = search.Yes
 	case slices.Max(verdicts) == search.No && w.isAlerting[id]:
