@@ -21,7 +21,9 @@ func AffectedOperations(a *fleetv1.Alert, isVisible func(customer string) bool) 
 				return o.GetName() == op.GetName() && o.GetCustomer() == op.GetCustomer()
 			}
 			switch {
+			// Skip an operation that is hidden or is listed already.
 			case !isVisible(op.GetCustomer()) || slices.ContainsFunc(out, isSame):
+			// An entry without a name means that its own list was cut short.
 			case op.GetName() == "" || len(out) == maxNamed:
 				hasMore = true
 			default:

@@ -30,6 +30,7 @@ func (r *Roster) CoversHiddenCustomer(reader Scope, targets Targets) bool {
 	}
 
 	isHidden := func(label string) bool { return !reader.HasCustomer(label) }
+	// A customer's site is named CODE/SITE, with the customer's code.
 	isHiddenSite := func(name string) bool {
 		code, _, ok := strings.Cut(name, "/")
 		return ok && isHidden(code)
@@ -61,6 +62,7 @@ func (r *Roster) CoversHiddenCustomer(reader Scope, targets Targets) bool {
 // because it concerns a customer or a register that the reader may not see. It is never hidden from
 // its author. signed is in Unix milliseconds.
 func (r *Roster) IsSilenceHidden(reader Scope, s *fleetv1.Silence, author string, signed int64) bool {
+	// A silence that names a register is hidden exactly if that register is.
 	if s.Register != nil && reader.Name != author {
 		return !reader.HasRegister(s.GetRegister())
 	}
@@ -69,6 +71,7 @@ func (r *Roster) IsSilenceHidden(reader Scope, s *fleetv1.Silence, author string
 	}
 
 	g := GroupsOf(s)
+	// A silence that names no machines or groups applies to all devices.
 	all := len(s.GetMachines())+len(g.Tags)+len(g.Sites)+len(g.Customers) == 0
 	return r.CoversHiddenCustomer(reader, Targets{IDs: s.GetMachines(), Groups: g, All: all, Author: r.ScopeOf(author), Signed: signed})
 }

@@ -45,6 +45,7 @@ func (s Scope) Confined() bool { return !s.everyCustomer }
 // HasCustomer reports whether the caller may see the customer with the given label. The empty label
 // stands for everything that belongs to no customer, which every technician may see.
 func (s Scope) HasCustomer(label string) bool {
+	// Only a technician's scope has a name.
 	if s.everyCustomer || label == "" {
 		return s.everyCustomer || s.Name != ""
 	}
@@ -112,6 +113,8 @@ func (r *Roster) withSources(s Scope) Scope {
 // ReadsAll reports whether a scope includes every member and every device without an agent. A
 // caller needs that to see the result of a rule, which may have been computed from any device.
 func (r *Roster) ReadsAll(s Scope) bool {
+	// A scope with All but no name is that of an unfiltered caller, who reads every source. A
+	// technician with All must also be allowed to read each source.
 	return s.Admin || s.All && (s.Name == "" ||
 		!slices.ContainsFunc(r.Agentless.SourceList().GetDevices(), func(d *fleetv1.Machine) bool { return !s.Has(d.GetId()) }))
 }

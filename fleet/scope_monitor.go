@@ -33,6 +33,8 @@ func (s Scope) Operates(id string) bool {
 // a device.
 func (s Scope) WorksFor(label string) bool {
 	m := s.monitor
+	// The technician only watches if they are an observer, or if this customer is among those that
+	// they read but not among those that they work for.
 	onlyWatches := m.GetObserver() || containsCustomer(m.GetRead(), label) && !containsCustomer(m.GetWorks(), label)
 	return !onlyWatches
 }
