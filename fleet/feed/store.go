@@ -217,6 +217,8 @@ func (s *Store) Put(part *fleetv1.FeedPart, force bool, now time.Time) (*fleetv1
 	// The new part must count as fetched after the stored part and after any removal, whatever the
 	// clock says.
 	header.Fetched = max(now.UnixMilli(), stored.GetFetched()+1, removedUntil+1)
+	// Forced is the time of the last forced import, which later parts inherit. ShrunkFrom marks a
+	// part as incomplete: it is the earlier number of records, if the part has under half as many.
 	header.Forced = stored.GetForced()
 	header.ShrunkFrom = 0
 	fullRecords := max(stored.GetRecords(), stored.GetShrunkFrom())
