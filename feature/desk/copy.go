@@ -84,8 +84,8 @@ type peer struct {
 // verified yet is not an error. The cursor stays before that event, so it is tried again later with
 // a newer trust log.
 func (p *peer) copyChanges(ctx context.Context, store *ticket.Store, log *trust.Log) (err error) {
-	// If the local store has lost records, start from the beginning. The peer does not list those
-	// tickets as changed.
+	// If the local store has lost records, start from the beginning, because the peer does not list
+	// those tickets as changed. Losses is a counter that grows with each such loss.
 	if losses := store.Losses(); losses != p.lossesAtReset {
 		p.lossesAtReset = losses
 		p.cursor = nil
@@ -99,6 +99,8 @@ func (p *peer) copyChanges(ctx context.Context, store *ticket.Store, log *trust.
 			return nil, err
 		}
 
+		// The page has a digest for each changed ticket. Only tickets whose digest differs here
+		// need to be fetched.
 		var differing []string
 		for id, digest := range page.GetTickets() {
 			if store.Summary(id).Digest != digest {
@@ -133,7 +135,8 @@ func (p *peer) fetchTickets(ctx context.Context, ids []string, store *ticket.Sto
 			return err
 		}
 
-		// Ask again for the tickets that did not fit into the response.
+		// Ask again for the tickets that did not fit into the response. A response that leaves out
+		// all of them would make this loop endless.
 		if len(response.GetLeftOut()) >= len(ids) {
 			return errors.New("the controller has left out every ticket")
 		}

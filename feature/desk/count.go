@@ -19,15 +19,20 @@ func (s *server) Count(_ context.Context, req *deskv1.CountTicketsRequest) (*des
 		return nil, err
 	}
 	roster := s.host.Controller.Roster()
-	v := viewer{roster.ScopeOf(req.GetReader()), roster}
-	if v.Name == "" {
+	reader := viewer{roster.ScopeOf(req.GetReader()), roster}
+	// ScopeOf returns a scope without a name if there is no such technician.
+	if reader.Name == "" {
 		return nil, fault.New(fault.Denied, "tickets are counted only for a technician").Try("again on a technician's machine")
 	}
 
-	ids, incomplete := ticketsToCount(store, req, v)
+	ids, incomplete := ticketsToCount(store, req, reader)
+	// The empty device ID serves only to learn whether the register of components has been read.
+	// Without the register, it is not known which machines get the deadline for critical ones.
 	_, isRegisterRead := s.register.Critical("")
 	counts := &deskv1.TicketCounts{Incomplete: incomplete || len(*s.failedPeers.Load()) > 0, DeadlinesUnknown: !isRegisterRead}
 	cache := termsCache{}
+	// Figures are also missing if a customer's tickets were erased up to a time in or after the
+	// period.
 	for _, customer := range req.GetCustomers() {
 		wasErased := cache.lookUp(roster, customer).profile.GetErased() >= req.GetFrom()
 		counts.Incomplete = counts.GetIncomplete() || wasErased
@@ -49,12 +54,15 @@ func (s *server) Count(_ context.Context, req *deskv1.CountTicketsRequest) (*des
 }
 
 // ticketsToCount returns the IDs of the requested tickets that may affect the period's figures.
-// incomplete is true if some such tickets are damaged, or hidden from v.
-func ticketsToCount(store *ticket.Store, req *deskv1.CountTicketsRequest, v viewer) (ids []string, incomplete bool) {
+// incomplete is true if some such tickets are damaged, or hidden from reader.
+func ticketsToCount(store *ticket.Store, req *deskv1.CountTicketsRequest, reader viewer) (ids []string, incomplete bool) {
 	machines := slices.Sorted(slices.Values(req.GetMachines()))
+	// A ticket is selected if the request lists its machine, and that machine still belongs to the
+	// ticket's customer. It is also selected if the request lists its customer, or lists nothing at
+	// all.
 	isSelected := func(opening *deskv1.TicketEvent) bool {
 		if _, isListed := slices.BinarySearch(machines, opening.GetMachine()); isListed {
-			if identity.SameCustomer(v.roster.Machine(opening.GetMachine()).GetCustomer(), opening.GetCustomer()) {
+			if identity.SameCustomer(reader.roster.Machine(opening.GetMachine()).GetCustomer(), opening.GetCustomer()) {
 				return true
 			}
 		}
@@ -67,10 +75,12 @@ func ticketsToCount(store *ticket.Store, req *deskv1.CountTicketsRequest, v view
 		switch {
 		case opening == nil: // a damaged ticket may be any customer's
 			incomplete = incomplete || t.Damaged
-		// Skip tickets that were not asked for, or that lie outside the period.
-		case !isSelected(opening) || !v.HasCustomer(opening.GetCustomer()):
+		// Skip tickets that were not asked for, or whose customer is hidden from the reader.
+		case !isSelected(opening) || !reader.HasCustomer(opening.GetCustomer()):
+		// Skip tickets that lie outside the period. A damaged ticket may only seem to have ended
+		// before it.
 		case opening.GetTime() > req.GetTo() || endedBefore && !t.Damaged:
-		case !v.canRead(opening):
+		case !reader.canRead(opening):
 			incomplete = true
 		default:
 			ids = append(ids, id)
@@ -93,6 +103,8 @@ func (p periodTally) contains(at int64) bool { return p.from <= at && at < p.to 
 // addTicket replays a ticket's events up to the end of the period, and adds the ticket to the
 // counts.
 func (p periodTally) addTicket(ordered []ticket.Record) {
+	// before and after are the ticket's states around each event. A ticket that does not exist yet
+	// counts as closed, so that its opening is treated like a reopening.
 	before := &deskv1.Ticket{State: ticket.StateClosed}
 	var openedInPeriod, closedInPeriod, awaitsFirstAnswer bool
 	for i, r := range ordered {
@@ -115,6 +127,8 @@ func (p periodTally) addTicket(ordered []ticket.Record) {
 		}
 		awaitsFirstAnswer = awaitsFirstAnswer && !isAnswer
 
+		// A ticket counts as opened if any opening or reopening is in the period. It counts as
+		// closed only if it was closed in the period and not reopened before the period's end.
 		switch wasClosed, isClosed := before.GetState() == ticket.StateClosed, after.GetState() == ticket.StateClosed; {
 		case wasClosed && !isClosed:
 			openedInPeriod = openedInPeriod || p.contains(at)
@@ -126,6 +140,8 @@ func (p periodTally) addTicket(ordered []ticket.Record) {
 		before = after
 	}
 
+	// before is now the state at the end of the period, which also ends any wait that is still
+	// going on.
 	if before.GetState() == ticket.StateOpen {
 		p.addWait(before, p.to, false)
 	}

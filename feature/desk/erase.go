@@ -34,6 +34,8 @@ func (s *server) openStore() (*ticket.Store, error) {
 func (e *eraser) applyErasures(store *ticket.Store, documents document.Set) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	// Skip documents that are older than the applied ones. The same documents are applied again
+	// only after a failure.
 	if documents.Sequence() < e.appliedSequence || documents.Sequence() == e.appliedSequence && e.err == nil {
 		return
 	}

@@ -92,29 +92,35 @@ func (s *server) acceptFromMachine(store *ticket.Store, body []byte, node string
 	}
 
 	r, verifyErr := ticket.Verify(&deskv1.TicketRecord{Event: signed}, s.host.Machine.Trust())
-	e, machine := r.Body, s.host.Controller.Roster().Machine(node)
+	event, machine := r.Body, s.host.Controller.Roster().Machine(node)
 	if machine == nil { // the machine will send the event again
 		return errors.New("the roster does not have the machine yet")
 	}
-	isInvalid := verifyErr != nil || !ticket.IsByMachine(e.GetKind())
-	if isInvalid || e.GetMachine() != node || !identity.SameCustomer(machine.GetCustomer(), e.GetCustomer()) {
+	// Drop an event that is invalid, is of a kind that machines do not write, or names another
+	// machine or customer.
+	isInvalid := verifyErr != nil || !ticket.IsByMachine(event.GetKind())
+	if isInvalid || event.GetMachine() != node || !identity.SameCustomer(machine.GetCustomer(), event.GetCustomer()) {
 		return nil
 	}
 
 	// Ignore an event that is already stored.
-	stored, err := store.Records(e.GetTicket())
+	stored, err := store.Records(event.GetTicket())
 	if err != nil || slices.ContainsFunc(stored, func(h ticket.Record) bool { return h.Hash == r.Hash }) {
 		return err
 	}
 
-	// A reply must come from the ticket's requester. A new ticket must have an unused ID, and name
-	// the machine and its customer correctly.
-	switch t := store.Summary(e.GetTicket()); {
-	case e.GetKind() == ticket.Reply && (!ticket.SameRequester(t.GetOpening(), e) || t.GetOpening().GetCustomer() != e.GetCustomer() || t.GetCalls() > maxReplies):
+	// A reply must come from the ticket's requester, name the ticket's customer and stay within
+	// maxReplies. Calls counts the events that ask for an answer: the opening and the replies,
+	// among others.
+	switch t := store.Summary(event.GetTicket()); {
+	case event.GetKind() == ticket.Reply && (!ticket.SameRequester(t.GetOpening(), event) || t.GetOpening().GetCustomer() != event.GetCustomer() || t.GetCalls() > maxReplies):
 		return nil
-	case e.GetKind() == ticket.Requested && (t.Ticket != nil || e.GetCustomer() != identity.CustomerCode(machine.GetCustomer()) || !s.hasOrHadName(node, e.GetDevice())):
+	// A new ticket must have an unused ID, and name the machine and its customer correctly.
+	case event.GetKind() == ticket.Requested && (t.Ticket != nil || event.GetCustomer() != identity.CustomerCode(machine.GetCustomer()) || !s.hasOrHadName(node, event.GetDevice())):
 		return nil
-	case e.GetKind() == ticket.Requested && countOpenTickets(store, node) >= maxOpenPerMachine, !limiter.Allow():
+	// Hold back a new ticket while the machine has too many open ones, and any event that exceeds
+	// the machine's rate.
+	case event.GetKind() == ticket.Requested && countOpenTickets(store, node) >= maxOpenPerMachine, !limiter.Allow():
 		return errTooMany
 	}
 	return s.storeEvent(store, r)
@@ -178,6 +184,8 @@ func (s *server) Add(ctx context.Context, signed *warrenv1.Statement) (*deskv1.S
 	if err != nil {
 		return nil, err
 	}
+	// The event must be of a kind that technicians write, and its signer must be the caller and not
+	// be revoked.
 	if t, _ := log.Technician(r.Signer()); !ticket.IsByTechnician(r.Body.GetKind()) || t.Revoked || t.Name != v.Name {
 		return nil, fault.New(fault.Denied, "only the technician who has signed an event may hand it in").Try("again on a technician's machine")
 	}
@@ -199,31 +207,37 @@ func (s *server) acceptFromTechnician(store *ticket.Store, r ticket.Record, auth
 	s.intakeMu.Lock()
 	defer s.intakeMu.Unlock()
 
-	e := r.Body
-	t := store.Summary(e.GetTicket())
-	assignee := viewer{author.roster.ScopeOf(e.GetAssignee()), author.roster}
-	isActive := t.Ticket != nil && t.GetState() != ticket.StateClosed
+	event := r.Body
+	// existing.Ticket is nil if this controller has no ticket with that ID.
+	existing := store.Summary(event.GetTicket())
+	assignee := viewer{author.roster.ScopeOf(event.GetAssignee()), author.roster}
+	isActive := existing.Ticket != nil && existing.GetState() != ticket.StateClosed
 	// The button beside an alert sends an opening even if it only leads to the alert's existing
 	// ticket. Such an opening must not reopen an answered ticket, so it is stored only if it moves
 	// the deadline of an open one.
-	changesUrgency := r.GetSeverity() != "" && (r.GetSeverity() == "critical") != (t.GetSeverity() == "critical")
-	movesDeadline := changesUrgency && t.GetState() == ticket.StateOpen
+	changesUrgency := r.GetSeverity() != "" && (r.GetSeverity() == "critical") != (existing.GetSeverity() == "critical")
+	movesDeadline := changesUrgency && existing.GetState() == ticket.StateOpen
 
-	switch isOpening := e.GetKind() == ticket.Opened; {
-	case isOpening && !author.canRead(e) && e.GetCustomer() == "" && e.GetMachine() == "":
+	switch isOpening := event.GetKind() == ticket.Opened; {
+	// The first four cases check that the author may read and write both the ticket that the event
+	// would open and the existing one. A ticket that the author may not read is reported as not
+	// found.
+	case isOpening && !author.canRead(event) && event.GetCustomer() == "" && event.GetMachine() == "":
 		return fault.New(fault.Denied, "you work for some customers only, so the ticket needs one").Try("again with a customer or a machine")
-	case isOpening && !author.canRead(e):
+	case isOpening && !author.canRead(event):
 		return fault.New(fault.Denied, "the policy gives you no access to what this ticket is about").Try("ask an admin")
-	case (!isOpening || t.Ticket != nil) && !author.canRead(t.GetOpening()):
-		return fault.New(fault.NotFound, "there is no ticket %q", e.GetTicket()).Try("warren tickets --all")
-	case isOpening && !author.canWrite(e), t.Ticket != nil && !author.canWrite(t.GetOpening()):
+	case (!isOpening || existing.Ticket != nil) && !author.canRead(existing.GetOpening()):
+		return fault.New(fault.NotFound, "there is no ticket %q", event.GetTicket()).Try("warren tickets --all")
+	case isOpening && !author.canWrite(event), existing.Ticket != nil && !author.canWrite(existing.GetOpening()):
 		return fault.New(fault.Denied, "%s may read this customer's tickets, but not write them", author.Name).Try("ask an admin for --monitor write")
 	case isOpening && isActive && !movesDeadline: // the alert already has a ticket
 		return nil
-	case e.GetHeard() > t.GetCalls():
-		return fault.New(fault.Conflict, "this controller does not have all of ticket %s yet", e.GetTicket()).Try("again in a moment")
-	case e.GetAssignee() != "" && (assignee.Name == "" || !assignee.canWrite(t.GetOpening())):
-		return fault.New(fault.NotFound, "there is no technician %.70q who may work on this ticket", e.GetAssignee()).Try("warren technicians")
+	// Heard is how many of the ticket's requests for an answer ("calls") the author had seen. If
+	// that is more than this controller has, some events have not been copied here yet.
+	case event.GetHeard() > existing.GetCalls():
+		return fault.New(fault.Conflict, "this controller does not have all of ticket %s yet", event.GetTicket()).Try("again in a moment")
+	case event.GetAssignee() != "" && (assignee.Name == "" || !assignee.canWrite(existing.GetOpening())):
+		return fault.New(fault.NotFound, "there is no technician %.70q who may work on this ticket", event.GetAssignee()).Try("warren technicians")
 	}
 	return s.storeEvent(store, r)
 }
@@ -302,8 +316,10 @@ func (s *server) Own(ctx context.Context, req *deskv1.TicketDigests) (*deskv1.Ti
 	out, machine := &deskv1.TicketRecords{}, s.host.Controller.Roster().Machine(rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
 	var recent []ticket.Record
 	for id := range req.GetTickets() {
-		e := store.Summary(id).GetOpening()
-		if e.GetKind() != ticket.Requested || e.GetMachine() != machine.GetId() || !identity.SameCustomer(e.GetCustomer(), machine.GetCustomer()) {
+		opening := store.Summary(id).GetOpening()
+		// Return only tickets that a user of the calling machine opened, and only those of the
+		// machine's present customer.
+		if opening.GetKind() != ticket.Requested || opening.GetMachine() != machine.GetId() || !identity.SameCustomer(opening.GetCustomer(), machine.GetCustomer()) {
 			continue
 		}
 

@@ -130,6 +130,7 @@ func (s *server) notifierClient() deskv1connect.TicketNoticeServiceClient {
 // asController returns the context for a call that this controller makes for itself.
 func asController(ctx context.Context) context.Context {
 	ctx, call := connect.NewClientContext(ctx)
+	// This header marks a caller that is not a technician, but may read everything.
 	call.RequestHeader().Set(fleet.UnfilteredHeader, "1")
 	return ctx
 }
@@ -171,10 +172,14 @@ func (s *server) buildNotice(store *ticket.Store, id string, cutoff int64) *desk
 	dropRemovedAssignee(n.GetTicket(), s.host.Machine.Trust())
 	for i, r := range ordered {
 		switch kind := r.Body.GetKind(); {
+		// Internal events are left out.
 		case ticket.IsInternal(kind):
+		// A recent event goes into the timeline. Closed says, for each such event, whether the
+		// ticket was closed after it. Clock is set only if Received is ahead of the real time.
 		case cmp.Or(r.GetClock(), r.GetReceived()) >= cutoff:
 			n.Ticket.Timeline = append(n.Ticket.Timeline, r.TimelineEvent())
 			n.Closed = append(n.Closed, ticket.Fold(ordered[:i+1]).GetState() == ticket.StateClosed)
+		// Of the older events, only answers and closings are passed on.
 		case kind == ticket.Answer, kind == ticket.Closed:
 			n.EarlierAnswers = append(n.EarlierAnswers, r.TimelineEvent())
 		}

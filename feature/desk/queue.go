@@ -82,10 +82,14 @@ func (v viewer) canRead(opening *deskv1.TicketEvent) bool {
 	if m := v.roster.Machine(opening.GetMachine()); m != nil && identity.SameCustomer(m.GetCustomer(), customer) {
 		return v.Has(m.GetId())
 	}
+	// No machine decides here. A ticket without a customer is hidden from viewers who are confined
+	// to some of the customers.
 	return customer != "" || !v.Confined()
 }
 
-// canWrite reports whether v may write to the ticket with the given opening event.
+// canWrite reports whether v may write to the ticket with the given opening event. Besides the
+// right to read it, that needs one of three things: being an admin, doing more than watching the
+// ticket's machine (or else its customer), or the grant "monitor": "write" on the customer.
 func (v viewer) canWrite(opening *deskv1.TicketEvent) bool {
 	customer := opening.GetCustomer()
 	isResponsible := v.WorksFor(customer)
@@ -190,6 +194,8 @@ func (s *server) addUndelivered(ctx context.Context, v viewer, req *deskv1.ListT
 	}
 
 	listFilter := newFilter(req, time.Now())
+	// Keep only the reasons of tickets that have a mail address, that v may read and that match the
+	// request.
 	maps.DeleteFunc(reasons, func(id, _ string) bool {
 		t := store.Summary(id).Ticket
 		return t.GetOpening().GetMail() == "" || !v.canRead(t.GetOpening()) || !listFilter.matchesInAnyState(t)
@@ -211,7 +217,7 @@ func (s *server) buildQueue(v viewer, req *deskv1.ListTicketsRequest, now time.T
 
 	var entries []queueEntry
 	// Without Filtered, a node of version 069cf475 filters the list itself.
-	out := &deskv1.TicketList{Filtered: true}
+	list := &deskv1.TicketList{Filtered: true}
 	cache := termsCache{}
 	listFilter := newFilter(req, now)
 	store.Each(func(_ string, t ticket.Summary) {
@@ -221,10 +227,11 @@ func (s *server) buildQueue(v viewer, req *deskv1.ListTicketsRequest, now time.T
 		q := s.newQueueEntry(t.Ticket, v.roster, cache)
 		if listFilter.matchesDeadline(q.deadline) {
 			entries = append(entries, q)
-			listFilter.addToCounts(out, q.GetState(), q.deadline)
+			listFilter.addToCounts(list, q.GetState(), q.deadline)
 		}
 	})
 
+	// Sort by rank, then by the earliest deadline, and then by the latest change.
 	slices.SortFunc(entries, func(a, b queueEntry) int {
 		if a.rank != b.rank || a.deadline != b.deadline {
 			return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.deadline, b.deadline))
@@ -235,20 +242,21 @@ func (s *server) buildQueue(v viewer, req *deskv1.ListTicketsRequest, now time.T
 	for _, q := range entries[:min(len(entries), listFilter.maxTickets())] {
 		t := q.toProto()
 		dropRemovedAssignee(t, log)
-		out.Tickets = append(out.Tickets, t)
+		list.Tickets = append(list.Tickets, t)
 	}
 
+	// The empty device ID serves only to learn whether the register has been read.
 	if _, known := s.register.Critical(""); !known && len(entries) > 0 {
-		out.Warnings = append(out.Warnings, "the controller has not read the register yet, so no machine counts as critical")
+		list.Warnings = append(list.Warnings, "the controller has not read the register yet, so no machine counts as critical")
 	}
 	if len(*s.failedPeers.Load()) > 0 {
-		out.Warnings = append(out.Warnings, "another controller does not answer, so tickets that only it has are missing")
+		list.Warnings = append(list.Warnings, "another controller does not answer, so tickets that only it has are missing")
 	}
-	out.Warnings = append(out.Warnings, s.gapWarnings(store, func(opening *deskv1.TicketEvent) bool { return !v.Confined() || v.canRead(opening) })...)
+	list.Warnings = append(list.Warnings, s.gapWarnings(store, func(opening *deskv1.TicketEvent) bool { return !v.Confined() || v.canRead(opening) })...)
 	if err := s.eraser.lastError(); err != nil && !v.Confined() {
-		out.Notes = append(out.Notes, fmt.Sprintf("tickets of a former customer are not erased yet: %v", err))
+		list.Notes = append(list.Notes, fmt.Sprintf("tickets of a former customer are not erased yet: %v", err))
 	}
-	return out, nil
+	return list, nil
 }
 
 // findByPrefix returns the ID of the only ticket whose ID begins with the typed text. Tickets that
@@ -336,6 +344,8 @@ func (s *server) gapWarnings(store *ticket.Store, canRead func(opening *deskv1.T
 // user may ask for the status.
 func (s *server) problems() []problem.Problem {
 	anyTicket := func(*deskv1.TicketEvent) bool { return true }
+	// There is nothing to report if the store has not been opened, or if it has neither gaps nor a
+	// failed erasure.
 	if store := s.tickets.opened.Load(); store == nil || len(s.gapWarnings(store, anyTicket)) == 0 && s.eraser.lastError() == nil {
 		return nil
 	}

@@ -98,6 +98,7 @@ func (r *requester) refreshTickets(ctx context.Context, ids ...string) error {
 
 	response, err := r.controllerClient().Own(ctx, requestForIDs(ids))
 	records, verifyErr := r.verifier.FilterValid(response.GetRecords(), r.host.Machine.Trust())
+	// Ignore records of tickets that were not asked for, and those that only technicians may see.
 	records = slices.DeleteFunc(records, func(record ticket.Record) bool {
 		return !slices.Contains(ids, record.Body.GetTicket()) || ticket.IsInternal(record.Body.GetKind())
 	})

@@ -31,6 +31,7 @@ func sessionsAndJobs(log audit.Log, id string, v viewer) (out []*deskv1.TicketEv
 			continue
 		}
 
+		// Keep only the openings of sessions whose reason names the ticket, and that v may see.
 		var note warrenv1.Note
 		record, err := audit.Decode(raw)
 		if err != nil || record.GetAct() != warrenv1.AuditAct_AUDIT_ACT_SESSION_OPENED || proto.Unmarshal(record.GetNote().GetPayload(), &note) != nil ||
@@ -40,6 +41,7 @@ func sessionsAndJobs(log audit.Log, id string, v viewer) (out []*deskv1.TicketEv
 
 		e := &deskv1.TicketEvent{Ticket: id, Kind: "session", Id: hex.EncodeToString(note.GetSession()), Time: record.GetTime(), Text: note.GetVerb()}
 		_, e.Recorded = recording.ParseMark(note.GetCause())
+		// If the record has several actors, the last one is shown.
 		for _, actor := range record.GetActors() {
 			e.Author = actor.GetName()
 		}
@@ -74,16 +76,16 @@ func (v viewer) canSeeSession(record *warrenv1.AuditRecord, note *warrenv1.Note)
 		}
 	}
 
-	id := hex.EncodeToString(record.GetTarget().GetId())
-	machine := v.roster.Machine(id)
+	machineID := hex.EncodeToString(record.GetTarget().GetId())
+	machine := v.roster.Machine(machineID)
 	if machine == nil {
-		return v.Admin || v.Has(id)
+		return v.Admin || v.Has(machineID)
 	}
 
 	// A machine that was offline reports its sessions late, and its own clock may be wrong. So v
 	// must have access at both the machine's time and the time of the audit record.
 	canReadAt := func(at int64) bool {
-		return v.canRead(&deskv1.TicketEvent{Machine: id, Customer: fleet.CustomerAt(machine, at)})
+		return v.canRead(&deskv1.TicketEvent{Machine: machineID, Customer: fleet.CustomerAt(machine, at)})
 	}
 	return canReadAt(note.GetTime()) && canReadAt(record.GetTime())
 }

@@ -32,7 +32,9 @@ func (s *server) clientOf(id identity.NodeID) deskv1connect.TicketStoreServiceCl
 	return controller.Client(&http.Client{Transport: s.host.Controllers.To(id)}, deskv1connect.NewTicketStoreServiceClient)
 }
 
-// callOthers calls all other controllers at once, and reports whether every call succeeded.
+// callOthers calls all other controllers at once, and reports whether every call succeeded. It
+// waits up to indexTimeout, but only briefWait if copying from all of them has just failed. The
+// first success also cuts the remaining wait to briefWait.
 func (s *server) callOthers(ctx context.Context, call func(context.Context, deskv1connect.TicketStoreServiceClient) error) (allSucceeded bool) {
 	others := s.otherControllers()
 	wait := briefWait

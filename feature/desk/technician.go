@@ -106,6 +106,8 @@ func (s deskService) Write(ctx context.Context, req *deskv1.TicketEvent) (*deskv
 	if err != nil {
 		return nil, err
 	}
+	// An observer may not write tickets, unless a "monitor" grant lets them write for some
+	// customer.
 	if rights := d.host.Machine.View.MonitorRights(person); rights.Observer && rights.Write.None() {
 		return nil, caller.ReadOnly(person)
 	}
@@ -168,6 +170,7 @@ func (d *desk) draftChange(ctx context.Context, e, req *deskv1.TicketEvent) erro
 // draftAddress completes e as the note that changes a ticket's mail address. The note's text is for
 // older versions, which show it as an ordinary note.
 func (d *desk) draftAddress(ctx context.Context, e, req *deskv1.TicketEvent) error {
+	// Refuse while any controller is too old to know such a change.
 	if err := d.host.Machine.View.GateControllers(command.TicketAddressesSince, "a ticket's address can be changed"); err != nil {
 		return err
 	}
