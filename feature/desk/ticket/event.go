@@ -143,6 +143,8 @@ func checkWellFormed(e *deskv1.TicketEvent) error {
 		return fault.New(fault.Invalid, "the text is empty").Try("again with a text")
 	case e.GetMail() != "" && !isBareAddress(e.GetMail()):
 		return fault.New(fault.Invalid, "%.80q is not a mail address", e.GetMail()).Try("one like ann@example.com")
+	// The remaining faults share one message. Id and Severity must be empty, because they are never
+	// signed.
 	case !ValidID(e.GetTicket()), e.GetId() != "", e.GetSeverity() != "", strings.ContainsFunc(e.GetText(), isUnsafeRune),
 		slices.ContainsFunc([]string{e.GetTitle(), e.GetAuthor(), e.GetAssignee(), e.GetCustomer(), e.GetMachine(), e.GetDevice(), e.GetAlert(), e.GetMail()}, isBadField):
 		return fault.New(fault.Invalid, "the ticket's event is malformed").Try("warren tickets --help")
@@ -203,6 +205,8 @@ func verifyWith(verifySignature identity.Check, m *deskv1.TicketRecord, log *tru
 		return r, err
 	}
 
+	// The signer must be allowed to write this kind of event. An event that determines its ticket's
+	// ID must also carry exactly that ID.
 	kind := e.GetKind()
 	if !maySign(e, r.Signer(), log) || (IsOpening(kind) || kind == Resolved) && e.GetTicket() != IDOf(e, r.Signer()) {
 		return r, fault.New(fault.Denied, "an event of the kind %.20q is not signed by somebody who may write it", kind).Try("warren status")
@@ -221,6 +225,8 @@ func maySign(e *deskv1.TicketEvent, signer ed25519.PublicKey, log *trust.Log) bo
 	case IsByMachine(kind):
 		return isMember && e.GetMachine() == id.String() && e.GetAlert() == ""
 	case kind == Alerted || kind == Resolved:
+		// A former controller is recognised by the revocation of its role, so that its events stay
+		// valid.
 		wasController := slices.Contains(device.Roles, trust.RoleController) || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, id[:])
 		hasNoAuthor := e.GetAuthor() == "" && e.GetMail() == ""
 		return isMember && wasController && e.GetAlert() != "" && hasNoAuthor

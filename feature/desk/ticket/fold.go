@@ -55,6 +55,7 @@ func Fold(ordered []Record) *deskv1.Ticket {
 	}
 
 	t := &deskv1.Ticket{Id: ordered[0].Body.GetTicket(), Opening: ordered[0].TimelineEvent()}
+	// The opening's text and event ID are shown only in the timeline.
 	t.Opening.Text = ""
 	t.Opening.Id = ""
 
@@ -89,6 +90,8 @@ func Fold(ordered []Record) *deskv1.Ticket {
 			workedOn = e.GetKind() != Closed
 		}
 		t.Severity = cmp.Or(r.GetSeverity(), t.GetSeverity())
+		// Clock is set if earlier events of the ticket were dated in the future. It then replaces
+		// their wrong time.
 		t.Updated = cmp.Or(r.GetClock(), max(t.GetUpdated(), r.Time()))
 		t.Unsent = t.GetUnsent() || r.GetReceived() == Unreceived
 	}

@@ -227,8 +227,10 @@ func (s *Store) updateTicket(id string, records []Record) error {
 
 	path := filepath.Join(s.dir, id)
 	switch {
+	// Nothing has changed, and nothing waits to be written.
 	case len(changed) == 0 && !losesRecords && s.unsaved[id] == nil:
 		return nil
+	// All the ticket's records are erased.
 	case len(all) == 0:
 		err = os.Remove(path)
 	case appendable && !losesRecords:
@@ -284,6 +286,8 @@ func (s *Store) readTicket(id string) (_ []Record, appendable bool, _ error) {
 	fromFile, damaged := decodeRecords(content, id)
 	records, _ := mergeRecords(nil, append(fromFile, s.unsaved[id]...))
 
+	// Every write updates the summary. So a digest that differs after reading means that the file
+	// has changed in some other way.
 	oldDigest := s.Summary(id).Digest
 	s.updateSummary(id, records, damaged || err != nil)
 	if oldDigest != 0 && s.Summary(id).Digest != oldDigest {
@@ -305,6 +309,7 @@ func (s *Store) updateSummary(id string, records []Record, damaged bool) {
 	for _, r := range records {
 		t.earliestTime = min(t.earliestTime, r.earliestTime())
 		t.lastReceived = max(t.lastReceived, r.GetReceived())
+		// A sum does not depend on the order of the records.
 		t.Digest += binary.BigEndian.Uint64(r.Hash[:]) ^ uint64(r.GetReceived())
 	}
 
@@ -316,6 +321,8 @@ func (s *Store) updateSummary(id string, records []Record, damaged bool) {
 		t.earliestTime = s.index[id].earliestTime
 	}
 
+	// The journal lists the changed tickets for Changes. A ticket without records leaves the
+	// journal. It also leaves the index, unless it has to be reported as damaged.
 	if len(records) == 0 {
 		s.journal.Forget(id)
 	} else if t.Digest != s.index[id].Digest {
