@@ -39,20 +39,22 @@ func (s service) Archive(ctx context.Context, req *recordingv1.ArchiveRecordings
 		return stream.Send(&recordingv1.ArchiveRecordingsResponse{Zip: part})
 	}), exportMessageSize)
 	a := &archiveWriter{service: s, zip: zip.NewWriter(out), req: req}
+	// Saved holds the fingerprints of the recordings that the caller already has. addRecording
+	// needs them sorted for its search.
 	slices.Sort(req.GetSaved())
 
 	findReq := &recordingv1.FindRequest{Customers: []string{req.GetCustomer()}}
 	for more := true; more; more = findReq.GetBefore() != "" {
-		p, err := s.findRecordings(ctx, findReq)
+		page, err := s.findRecordings(ctx, findReq)
 		if err != nil {
 			return err
 		}
-		for _, replicas := range p.recordings {
-			if err := a.addRecording(ctx, s.verifyReplicas(replicas), len(p.silent) > 0); err != nil {
+		for _, replicas := range page.recordings {
+			if err := a.addRecording(ctx, s.verifyReplicas(replicas), len(page.silent) > 0); err != nil {
 				return err
 			}
 		}
-		findReq.Before = p.nextCursor()
+		findReq.Before = page.nextCursor()
 	}
 
 	if len(a.summary.GetSaved()) == 0 {
@@ -70,19 +72,24 @@ func (s service) Archive(ctx context.Context, req *recordingv1.ArchiveRecordings
 // addRecording writes a recording and its description to the zip file. It skips a recording that
 // the caller has already saved in its present form. hasSilentControllers is true if a controller
 // has not answered, and so might have a recording that the others lack.
-func (a *archiveWriter) addRecording(ctx context.Context, v *verifiedRecording, hasSilentControllers bool) error {
-	description := v.describe(a.host.Machine.Trust())
-	version := fnv.New64a()
-	fmt.Fprintln(version, v.id, v.node, description.GetState(), description.GetBytes())
-	if _, isSaved := slices.BinarySearch(a.req.GetSaved(), version.Sum64()); isSaved || v.isEmpty() {
+func (a *archiveWriter) addRecording(ctx context.Context, verified *verifiedRecording, hasSilentControllers bool) error {
+	description := verified.describe(a.host.Machine.Trust())
+	// The fingerprint changes when the recording grows or its state changes, so that it is then
+	// saved again.
+	fingerprint := fnv.New64a()
+	fmt.Fprintln(fingerprint, verified.id, verified.node, description.GetState(), description.GetBytes())
+	if _, isSaved := slices.BinarySearch(a.req.GetSaved(), fingerprint.Sum64()); isSaved || verified.isEmpty() {
 		return nil
 	}
 
-	started := recording.Started(v.id).UTC()
-	name := started.Format("2006-01-02-150405-") + v.id
+	started := recording.Started(verified.id).UTC()
+	name := started.Format("2006-01-02-150405-") + verified.id
+	// A recording that no controller has gets only its description. But if a silent controller
+	// might have it, addPlayable is called all the same, so that its error reports the recording as
+	// unsaved.
 	var err error
-	if len(v.playable) > 0 || (description.GetState() == stateMissing && hasSilentControllers) {
-		err = a.addPlayable(ctx, v, name, started)
+	if len(verified.playable) > 0 || (description.GetState() == stateMissing && hasSilentControllers) {
+		err = a.addPlayable(ctx, verified, name, started)
 	}
 	switch {
 	case err != nil && a.req.GetDiscardUnsaved() && ctx.Err() == nil:
@@ -97,7 +104,7 @@ func (a *archiveWriter) addRecording(ctx context.Context, v *verifiedRecording, 
 	if err != nil {
 		return err
 	}
-	a.summary.Saved = append(a.summary.Saved, version.Sum64())
+	a.summary.Saved = append(a.summary.Saved, fingerprint.Sum64())
 	_, err = fmt.Fprintln(file, protojson.MarshalOptions{UseProtoNames: true, Multiline: true}.Format(description))
 	return err
 }

@@ -72,22 +72,22 @@ func (r *Recordings) findRecordings(ctx context.Context, req *recordingv1.FindRe
 	answers := make(chan findAnswer, len(controllers))
 	for _, id := range controllers {
 		go func() { // the loop below waits for every answer
-			a := findAnswer{controller: r.host.Devices.NameOf(id), client: r.storeClient(id)}
-			a.found, a.err = a.client.Find(ctx, req)
-			answers <- a
+			answer := findAnswer{controller: r.host.Devices.NameOf(id), client: r.storeClient(id)}
+			answer.found, answer.err = answer.client.Find(ctx, req)
+			answers <- answer
 		}()
 	}
 
-	var p findResult
+	var page findResult
 	var lastErr error
 	var grace *time.Timer // started by the first answer
 	// replicas is keyed by the recording's ID and its device's ID.
 	replicas := map[[2]string][]replica{}
 	for range controllers {
-		a := <-answers
-		if a.err != nil {
-			p.silent = append(p.silent, a.controller)
-			lastErr = a.err
+		answer := <-answers
+		if answer.err != nil {
+			page.silent = append(page.silent, answer.controller)
+			lastErr = answer.err
 			continue
 		}
 		if grace == nil {
@@ -95,25 +95,26 @@ func (r *Recordings) findRecordings(ctx context.Context, req *recordingv1.FindRe
 			defer grace.Stop()
 		}
 
-		p.total = max(p.total, int(a.found.GetTotal()))
-		p.keptDays = max(p.keptDays, a.found.GetKeptDays())
-		for _, stored := range a.found.GetRecordings() {
+		page.total = max(page.total, int(answer.found.GetTotal()))
+		page.keptDays = max(page.keptDays, answer.found.GetKeptDays())
+		for _, stored := range answer.found.GetRecordings() {
+			// Ignore a recording whose IDs are malformed, or that does not belong on this page.
 			_, err := identity.ParseNodeID(stored.GetNode())
 			if err == nil && recording.ValidID(stored.GetId()) && (req.GetBefore() == "" || stored.GetId() < req.GetBefore()) {
 				key := [2]string{stored.GetId(), stored.GetNode()}
-				replicas[key] = append(replicas[key], replica{Stored: stored, controller: a.controller, client: a.client})
+				replicas[key] = append(replicas[key], replica{Stored: stored, controller: answer.controller, client: answer.client})
 			}
 		}
 	}
-	if len(p.silent) == len(controllers) {
+	if len(page.silent) == len(controllers) {
 		return findResult{}, explainCallError(lastErr)
 	}
 
-	slices.Sort(p.silent)
-	p.recordings = slices.SortedFunc(maps.Values(replicas), func(a, b []replica) int { return cmp.Compare(b[0].GetId(), a[0].GetId()) })
-	p.total = max(p.total, len(p.recordings))
-	p.recordings = p.recordings[:min(len(p.recordings), store.PageSize)]
-	return p, nil
+	slices.Sort(page.silent)
+	page.recordings = slices.SortedFunc(maps.Values(replicas), func(a, b []replica) int { return cmp.Compare(b[0].GetId(), a[0].GetId()) })
+	page.total = max(page.total, len(page.recordings))
+	page.recordings = page.recordings[:min(len(page.recordings), store.PageSize)]
+	return page, nil
 }
 
 // explainCallError returns err unchanged if it already has a hint for the user. It turns any other

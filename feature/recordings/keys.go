@@ -38,6 +38,8 @@ func (k *keySharer) updateAdmins(now view.Now, _ plan.Plan) error {
 	admins := adminNodeKeys(now.Log)
 	previous := k.admins.Swap(&admins)
 	isUnchanged := previous != nil && slices.EqualFunc(*previous, admins, func(a, b ed25519.PublicKey) bool { return a.Equal(b) })
+	// There is nothing to share with a single admin, or if no grant of the policy asks for
+	// recording.
 	if !isUnchanged && len(admins) > 1 && now.Policy.HasRecord() {
 		k.wake()
 	}
@@ -78,21 +80,21 @@ func (k *keySharer) run(ctx context.Context) error {
 func (k *keySharer) shareAllKeys(ctx context.Context) (lastErr error) {
 	req := &recordingv1.FindRequest{}
 	for k.admins.Load() != nil {
-		p, err := k.recordings.findRecordings(ctx, req)
+		page, err := k.recordings.findRecordings(ctx, req)
 		if err != nil {
 			return err
 		}
-		if len(p.silent) > 0 {
-			lastErr = fmt.Errorf("the controllers %v did not answer", p.silent)
+		if len(page.silent) > 0 {
+			lastErr = fmt.Errorf("the controllers %v did not answer", page.silent)
 		}
 
-		for _, replicas := range p.recordings {
+		for _, replicas := range page.recordings {
 			if err := k.shareKey(ctx, replicas); err != nil {
 				lastErr = err
 			}
 		}
 
-		req.Before = p.nextCursor()
+		req.Before = page.nextCursor()
 		if req.GetBefore() == "" {
 			break
 		}
@@ -118,8 +120,8 @@ func (k *keySharer) shareKey(ctx context.Context, replicas []replica) (errs erro
 
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	for _, c := range v.playable {
-		_, err := c.client.AddKeys(ctx, req)
+	for _, holder := range v.playable {
+		_, err := holder.client.AddKeys(ctx, req)
 		errs = errors.Join(errs, err)
 	}
 	return errs
@@ -137,6 +139,8 @@ func (k *keySharer) adminsWithoutKey(v *verifiedRecording) (out []ed25519.Public
 		node := identity.NodeIDOf(admin).String()
 		isForAdmin := func(key *recordingv1.SealedKey) bool { return key.GetNode() == node }
 		lacksKey := func(c replica) bool { return !slices.ContainsFunc(c.GetKeys(), isForAdmin) }
+		// An admin has the key if the device put it into the header, or if every playable replica
+		// has one that was shared later.
 		if !slices.ContainsFunc(v.header.GetKeys(), isForAdmin) && slices.ContainsFunc(v.playable, lacksKey) {
 			out = append(out, admin)
 		}

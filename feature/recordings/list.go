@@ -33,38 +33,39 @@ func (s service) List(ctx context.Context, req *recordingv1.ListRecordingsReques
 		return out, err
 	}
 	findReq.Before = req.GetPage()
-	p, err := s.findRecordings(ctx, findReq)
+	page, err := s.findRecordings(ctx, findReq)
 	if err != nil {
 		return nil, err
 	}
 
 	deadline := time.Now().Add(searchBudget)
-	for i, replicas := range p.recordings {
-		v := s.verifyReplicas(replicas)
-		if v.isEmpty() {
+	for i, replicas := range page.recordings {
+		verified := s.verifyReplicas(replicas)
+		if verified.isEmpty() {
 			continue
 		}
-		if len(s.keySharer.adminsWithoutKey(v)) > 0 {
+		// Listing also starts a round of key sharing if it finds an admin who lacks a key.
+		if len(s.keySharer.adminsWithoutKey(verified)) > 0 {
 			s.keySharer.wake()
 		}
 
-		description := v.describe(s.host.Machine.Trust())
+		description := verified.describe(s.host.Machine.Trust())
 		if req.GetSearch() == "" {
 			out.Recordings = append(out.Recordings, description)
 			continue
 		}
-		searchRecording(ctx, v, description, req.GetSearch(), out)
+		searchRecording(ctx, verified, description, req.GetSearch(), out)
 		if time.Now().After(deadline) {
 			// Cut the page short, so that the next page continues from here.
-			p.recordings = p.recordings[:i+1]
+			page.recordings = page.recordings[:i+1]
 			break
 		}
 	}
 
-	out.Next = p.nextCursor()
-	out.Left = uint32(p.total - len(p.recordings))
-	out.Silent = p.silent
-	out.KeptDays = p.keptDays
+	out.Next = page.nextCursor()
+	out.Left = uint32(page.total - len(page.recordings))
+	out.Silent = page.silent
+	out.KeptDays = page.keptDays
 	return out, ctx.Err()
 }
 
@@ -89,6 +90,9 @@ func searchRecording(ctx context.Context, v *verifiedRecording, description *rec
 		})
 	}
 
+	// Reading may show that the state is worse than the controllers claim. A Conflict means that
+	// the recording was altered. Any other failure of a recording that should be playable means
+	// that its chunks cannot be fetched.
 	switch {
 	case fault.KindOf(err) == fault.Conflict:
 		description.State = stateAltered
@@ -100,6 +104,7 @@ func searchRecording(ctx context.Context, v *verifiedRecording, description *rec
 	switch {
 	case len(description.GetMatches()) > 0:
 		out.Recordings = append(out.Recordings, description)
+	// Without a match, the text may still be in a part that was not read, not recorded or left out.
 	case err != nil || description.GetState() == stateMissing || description.GetState() == stateCut || description.GetOmittedInput() > 0:
 		out.Unsearched = append(out.Unsearched, description)
 	}
@@ -111,6 +116,8 @@ func (s service) resolveSelector(ctx context.Context, selector []string) (*recor
 	findReq := &recordingv1.FindRequest{}
 	var otherWords []string
 	for _, word := range selector {
+		// Each word is tried as a customer, as a host without an agent and as one machine, in that
+		// order. The remaining words select devices together.
 		label, isCustomer := strings.CutPrefix(word, "customer:")
 		host, _ := s.host.Devices.Host(word)
 		device, err := directory.Find(s.host.Machine.Shown(), word) // also finds revoked machines

@@ -128,6 +128,7 @@ func (v *verifiedRecording) fetchChunkList(ctx context.Context, c replica) (chun
 			switch count := uint64(len(chunks)); {
 			case count == v.confirmed.Chunks && head != v.confirmed.Head:
 				return nil, fmt.Errorf("%w: its hash is not the one in the audit log", recording.ErrAltered)
+			// Only a recording that has not ended may have chunks beyond the confirmed ones.
 			case count > v.confirmed.Chunks && v.ended || count > maxChunks:
 				return nil, fmt.Errorf("%w: it has more chunks than the audit log names", recording.ErrAltered)
 			}

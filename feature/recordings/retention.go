@@ -35,6 +35,8 @@ var retentionLine = regexp.MustCompile(`(?m)^recordings: (?:audit|(\d+)d)$`)
 
 // currentRetention returns how long recordings are kept, or store.RetainWithAudit.
 func (s *server) currentRetention() time.Duration {
+	// wasChosen says whether an admin has ever set a retention. The marker file is written as soon
+	// as any version of the settings shows one.
 	markerPath := s.host.Machine.Files.Dir().Fleet(chosenMarkerFile)
 	versions := s.host.Controller.Documents().History(fleet.StorageDocument, "")
 	_, err := os.Stat(markerPath)

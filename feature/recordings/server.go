@@ -89,6 +89,7 @@ func (s *server) cleanupLoop(ctx context.Context) error {
 		if err := st.Expire(s.host.Machine.Retention.Earliest(), s.currentRetention(), s.host.Controller.State().Snapshot().Audit()); err != nil {
 			return explainStoreError(err)
 		}
+		// This call serves only to read the audit log's new notes into the store.
 		if _, err := s.openStoreWithNotes(); err != nil {
 			return err
 		}

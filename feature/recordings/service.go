@@ -40,22 +40,22 @@ func (r *Recordings) verifyReplicas(replicas []replica) *verifiedRecording {
 // text.
 func (s service) findByPrefix(ctx context.Context, typed string) (*verifiedRecording, error) {
 	prefix := strings.ToLower(typed)
-	var p findResult
+	var found findResult
 	if typed != "" {
 		var err error
-		if p, err = s.findRecordings(ctx, &recordingv1.FindRequest{Prefix: prefix}); err != nil {
+		if found, err = s.findRecordings(ctx, &recordingv1.FindRequest{Prefix: prefix}); err != nil {
 			return nil, err
 		}
 	}
 
 	switch {
-	case len(p.recordings) > 1:
-		return nil, fault.New(fault.Invalid, "%d recordings begin with %.40q", p.total, typed).
+	case len(found.recordings) > 1:
+		return nil, fault.New(fault.Invalid, "%d recordings begin with %.40q", found.total, typed).
 			Try(`more of the ID, or the "recording" that warren sessions recordings --json gives`)
-	case len(p.recordings) == 0 && len(p.silent) > 0:
-		return nil, fault.New(fault.Unavailable, "the recording %.40q was not found, and %s did not answer", typed, fault.FirstNames(p.silent)).Try("warren status")
-	case len(p.recordings) == 1:
-		v := s.verifyReplicas(p.recordings[0])
+	case len(found.recordings) == 0 && len(found.silent) > 0:
+		return nil, fault.New(fault.Unavailable, "the recording %.40q was not found, and %s did not answer", typed, fault.FirstNames(found.silent)).Try("warren status")
+	case len(found.recordings) == 1:
+		v := s.verifyReplicas(found.recordings[0])
 		if v.isEmpty() {
 			return nil, fault.New(fault.NotFound, "the session %.40q showed no picture, so it has no recording", typed).Try("warren audit, which says why")
 		}

@@ -63,25 +63,26 @@ func newVerifiedRecording(replicas []replica, mesh identity.MeshID, self identit
 	v := &verifiedRecording{node: replicas[0].GetNode(), id: replicas[0].GetId()}
 	var sharedKeys []*recordingv1.SealedKey
 	var previous replica
-	for _, c := range replicas {
+	for _, candidate := range replicas {
 		// Replicas usually have the same notes, whose signatures need to be checked only once.
-		if !proto.Equal(c.GetOpened(), previous.GetOpened()) {
-			v.acceptNote(c.GetOpened(), mesh)
+		if !proto.Equal(candidate.GetOpened(), previous.GetOpened()) {
+			v.acceptNote(candidate.GetOpened(), mesh)
 		}
-		if !proto.Equal(c.GetConfirmed(), previous.GetConfirmed()) {
-			v.acceptNote(c.GetConfirmed(), mesh)
+		if !proto.Equal(candidate.GetConfirmed(), previous.GetConfirmed()) {
+			v.acceptNote(candidate.GetConfirmed(), mesh)
 		}
-		previous = c
+		previous = candidate
 
-		sharedKeys = append(sharedKeys, c.GetKeys()...)
+		sharedKeys = append(sharedKeys, candidate.GetKeys()...)
 		switch {
-		case c.GetHeader() == nil:
-		case !v.acceptHeader(c.GetHeader(), mesh):
+		// This controller knows the recording only from the audit log.
+		case candidate.GetHeader() == nil:
+		case !v.acceptHeader(candidate.GetHeader(), mesh):
 			v.hasForgedHeader = true
-		case c.GetDropped() == store.Expired || c.GetDropped() == store.NoRoom:
-			v.dropReason = c.GetDropped()
+		case candidate.GetDropped() == store.Expired || candidate.GetDropped() == store.NoRoom:
+			v.dropReason = candidate.GetDropped()
 		default:
-			v.playable = append(v.playable, c)
+			v.playable = append(v.playable, candidate)
 		}
 	}
 
@@ -121,9 +122,12 @@ func (v *verifiedRecording) acceptNote(signed *warrenv1.Statement, mesh identity
 	mark, ok := recording.ParseMark(note.Body.GetCause())
 	isEnd := note.Body.GetKind() == warrenv1.NoteKind_NOTE_KIND_ENDED
 	switch {
+	// The note is about no recording, or about another one.
 	case !ok || mark.ID != v.id:
+	// A mark without a hash comes from the session's opening.
 	case !mark.Confirms():
 		v.openingNote = note.Body
+	// Keep the note that confirms the most chunks. The note of the session's end is final.
 	case !v.ended && (isEnd || mark.Chunks >= v.confirmed.Chunks):
 		v.confirmed = mark
 		v.ended = isEnd
