@@ -63,6 +63,8 @@ func (s *Store) Erase(erasedUntil map[string]int64) error {
 	return err
 }
 
+// isErased reports whether an erasure covers a recording. It judges by the earlier of the start
+// time in the recording's ID and received, which is in Unix milliseconds.
 func (s *Store) isErased(customer, id string, received int64) bool {
 	until, erased := s.erasedUntil[customer]
 	return erased && min(recording.Started(id).UnixMilli(), received) <= until
@@ -74,6 +76,8 @@ func (s *Store) Expire(now time.Time, retention time.Duration, log audit.Log) er
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	// With a fixed retention, a recording goes in two steps. First its chunks are deleted, and it
+	// is listed as expired. Later its entry is removed too.
 	err := s.forEachEntry(func(node string, e entry) error {
 		switch age := now.Sub(time.UnixMilli(e.received)); {
 		case retention == RetainWithAudit:
@@ -94,6 +98,7 @@ func (s *Store) Expire(now time.Time, retention time.Duration, log audit.Log) er
 // isInAudit reports whether the audit log still has the recording's last note. It also returns true
 // while the log is too short to tell, as when a controller is reading the log again.
 func (e entry) isInAudit(log audit.Log) bool {
+	// No note about the recording has been read from the audit log.
 	if e.auditSize == 0 {
 		return false
 	}

@@ -20,6 +20,7 @@ func (s *Store) ReadAudit(log audit.Log, now time.Time) error {
 
 	for sequence, raw := range log.From(s.auditSize) {
 		s.auditSize = sequence
+		// Search the raw bytes first, to avoid decoding records that name no recording.
 		if !bytes.Contains(raw, []byte(recording.MarkWord)) {
 			continue
 		}
@@ -50,6 +51,8 @@ func decodeNote(statement *warrenv1.Statement) *warrenv1.Note {
 // note of a session's opening creates the entry if there is none.
 func (s *Store) applyNote(record *warrenv1.AuditRecord) error {
 	note := decodeNote(record.GetNote())
+	// A note's cause may hold a mark, which names a recording. A mark that "confirms" also has the
+	// hash of the chunks so far.
 	mark, ok := recording.ParseMark(note.GetCause())
 	if !ok {
 		return nil

@@ -110,6 +110,8 @@ func (s *Store) addPiece(node string, body []byte, createdAt int64, pending map[
 		w = &pendingWrite{stored: stored}
 	}
 
+	// The first header begins the recording. Any other piece is dropped unless it is the next
+	// chunk.
 	switch {
 	case header != nil && w.stored.GetHeader() == nil:
 		if s.isErased(header.GetCustomer(), id, createdAt) {
@@ -141,6 +143,8 @@ func (w *pendingWrite) setHeader(node string, piece *recordingv1.Piece, header *
 func (w *pendingWrite) appendChunk(piece *recordingv1.Piece) bool {
 	stored := w.stored
 	chunk := piece.GetChunk()
+	// The recording must have its header, which sets Head, and its chunks must not have been
+	// deleted.
 	if len(stored.GetHead()) != sha256.Size || stored.GetDropped() != "" || piece.GetIndex() != stored.GetChunks() {
 		return false
 	}
