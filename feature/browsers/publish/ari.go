@@ -36,6 +36,8 @@ type renewalInfo struct {
 func (s *site) followRenewalInfo(ctx context.Context, schedule *orderSchedule) {
 	now := time.Now().Round(0) // drops the monotonic clock
 	current := s.ownCertificate()
+	// Do not ask if there is no certificate to renew, if the last order failed, or if it is too
+	// soon to ask again.
 	if current == nil || schedule.lastErr != nil || now.Before(schedule.nextARI) {
 		return
 	}

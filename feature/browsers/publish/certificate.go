@@ -38,6 +38,8 @@ func (s *site) maintainCertificate(ctx context.Context) {
 		renew = func() error { return s.orderIfDue(ctx, schedule) }
 	}
 
+	// Each round renews the certificate if that is due, and saves it if it differs from the one
+	// saved last.
 	var stored *tls.Certificate
 	for {
 		err := renew()
@@ -165,6 +167,8 @@ func (s *site) loadStoredCertificate() {
 		return
 	}
 
+	// A certificate from another source is served for now. Marking it as inherited makes an order
+	// due at once.
 	if s.usesACME() && stored.Source != s.certificateSource() {
 		s.inherited.Store(&certificate)
 	}

@@ -121,6 +121,8 @@ func (s *site) checkName(ctx context.Context) (string, error) {
 		probes.Wait()
 	}
 
+	// An address that presents no certificate is a fault only if it is not the ingress's. An
+	// address that presents a certificate other than this machine's is always one.
 	var reached, unreached []string
 	for i, address := range addresses {
 		switch {
@@ -204,6 +206,7 @@ func (s *site) checkCAA(ctx context.Context) (string, error) {
 func (s *site) checkCertificate() (string, error) {
 	h := s.certificateHealth()
 	switch h.state {
+	// Only a valid certificate goes on to the check of its chain.
 	case stateValid:
 	case stateOrdering:
 		return "", fault.New(fault.Unavailable, "%s", h.summary(s.Name)).Try("again in a minute")

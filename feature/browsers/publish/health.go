@@ -34,6 +34,8 @@ func (s *site) certificateHealth() (h certificateHealth) {
 		h.expires = certificate.Leaf.NotAfter
 	}
 
+	// Without a failure, the certificate is either valid or still being ordered. After a failure,
+	// the state depends on whether an earlier certificate exists and is still valid.
 	isUnexpired := time.Now().Before(h.expires)
 	switch {
 	case h.cause == "" && isUnexpired && s.ownCertificate() != nil:

@@ -81,6 +81,8 @@ func settingsFromRequest(request *browserv1.PublishRequest, uid int) (chosen set
 		return chosen, fault.New(fault.Invalid, "a certificate comes either by ACME or from files").Try("only one of --acme and --cert")
 	case !filepath.IsAbs(chosen.CertificateFile):
 		return chosen, fault.New(fault.Invalid, "the path of the certificate is missing or not absolute").Try("--cert FILE --key FILE")
+	// Only root and the node's own user may name files, because the node reads them with its own
+	// rights.
 	case uid != 0 && uid != platform.OwnUID():
 		return chosen, fault.New(fault.Denied, "the node would read these files with rights that you lack").Try("again as %s", platform.Admin)
 	}

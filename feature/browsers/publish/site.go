@@ -64,6 +64,8 @@ func (s *site) run(ctx context.Context, pages http.Handler) error {
 	if s.usesACME() {
 		s.loadStoredCertificate()
 	}
+	// Without a certificate for this name, any stored one is left over from an earlier name or is
+	// unusable. Remove it, so that monitoring stops watching it.
 	if s.certificate.Load() == nil {
 		s.removeStoredCertificate()
 	}
@@ -118,6 +120,8 @@ func (s *site) requireOwnHost(pages http.Handler) http.Handler {
 // certificateFor returns the certificate for a TLS handshake. If there is none it returns nil, and
 // crypto/tls then sends the alert "unrecognized name".
 func (s *site) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	// A client that offers this protocol is the certificate authority, which is checking an order's
+	// challenge.
 	if slices.Contains(hello.SupportedProtos, acme.ALPNProto) {
 		return s.challenge.Load(), nil
 	}
