@@ -40,6 +40,7 @@ func (rs *Rooms) admitPage(h hello, remoteAddr string) (participant, *serverMess
 	if r.hasEnded() {
 		return participant{}, &serverMessage{Over: string(r.endReason)}
 	}
+	// A hello without a page ID only asks who made the link, and takes no seat.
 	if h.Page == "" {
 		return participant{}, &serverMessage{State: rs.stateFor(r, nil)}
 	}

@@ -98,6 +98,7 @@ func (rs *Rooms) endWhenDue(ctx context.Context, r *room) {
 	for !r.hasEnded() {
 		select {
 		case <-ctx.Done():
+		// This channel is closed when the phone that created the room signs out.
 		case <-r.passkey.SignedOut:
 			rs.EndSession(r.id, false)
 		case <-time.After(time.Second):

@@ -74,6 +74,8 @@ func (rs *Rooms) checkTargetRow(ctx context.Context, target *registerv1.RowName,
 		return nil
 	}
 	existing, err := rs.cfg.Register.Get(ctx, &registerv1.GetRowRequest{Name: target})
+	// A row has facts if it stands for a device that warren knows. Of those, only a WireGuard
+	// client (the role "client") is not monitored.
 	if facts := existing.GetRow().GetFacts(); facts != nil && facts.GetRole() != "client" {
 		return fault.New(fault.Conflict, "%s is monitored, so a browser's report does not describe it", facts.GetName()).Try("a WireGuard client, or a row that was typed or imported")
 	}
