@@ -71,6 +71,7 @@ func (s *Store) Check(bearer string) (host.SignIn, bool) {
 	}
 
 	key, expires, ok := s.verifyBearer(bearer)
+	// A passkey is valid only under the public name for which it was made.
 	if !ok || key.Host != address.Name {
 		return host.SignIn{}, false
 	}
@@ -165,6 +166,8 @@ func (s signInService) SignIn(_ context.Context, credential *browserv1.Credentia
 		return nil, refused
 	}
 	key := s.passkeys[index]
+	// The challenge must expire later than the last one that this passkey answered, so that no
+	// answer can be replayed.
 	if !expires.After(key.lastChallengeExpiry) || !isSignedBy(credential, key.PublicKey) {
 		return nil, refused
 	}
