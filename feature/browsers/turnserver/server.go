@@ -54,6 +54,7 @@ type Server struct {
 func (s *Server) Run(ctx context.Context, udp net.PacketConn, relayIP net.IP) error {
 	listener := peertls.NewPipe()
 	relayAllocator := allocator{s, relayIP}
+	// All relayed addresses have relayIP, so a browser may send to no other IP address.
 	isPermittedPeer := func(_ net.Addr, peer net.IP) bool { return peer.Equal(relayIP) }
 	config := turn.ServerConfig{
 		Realm: realm, AuthHandler: s.authenticate, LoggerFactory: silentLogger(), InboundMTU: maxFrame,
@@ -207,6 +208,7 @@ func (a allocator) AllocatePacketConn(config turn.AllocateListenerConfig) (net.P
 	a.server.mu.Lock()
 	defer a.server.mu.Unlock()
 	r := a.server.rooms[name]
+	// Only a room that is still held gets allocations, and only for UDP over IPv4.
 	if r == nil || config.Network != "udp4" {
 		return nil, nil, errors.ErrUnsupported
 	}

@@ -80,6 +80,8 @@ func (c *stream) Read(buffer []byte) (int, error) {
 		return 0, err
 	}
 
+	// Both kinds of message, STUN and ChannelData, give the length of their body in the third and
+	// fourth bytes.
 	length := int(binary.BigEndian.Uint16(header[2:]))
 	size := stunHeaderSize + length
 	if header[0] >= 0x40 { // ChannelData, which is padded to four bytes (RFC 8656, section 12.5)
