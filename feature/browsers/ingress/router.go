@@ -64,6 +64,7 @@ func (r *Router) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
+		// Passed delivers the connections that the node's TLS port has received for the ingress.
 		case browser := <-r.Host.Passed:
 			if !r.acquireSlot(browser.Source) {
 				_ = browser.Close()

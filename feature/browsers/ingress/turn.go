@@ -25,6 +25,7 @@ func (r *Router) RunTURN(ctx context.Context) error {
 		relayIP = net.IPv4(127, 0, 2, 1)
 	}
 
+	// If the UDP port cannot be opened, udp is nil and the server runs without it.
 	udp, err := new(net.ListenConfig).ListenPacket(ctx, "udp", address)
 	if err != nil {
 		r.Host.Machine.Log.Warn("TURN is answered only over TCP", "err", err)
