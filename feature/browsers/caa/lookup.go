@@ -150,6 +150,7 @@ func exchangeMessage(ctx context.Context, network, server string, request []byte
 // decodeRecords returns the CAA records of an answer. A record consists of a byte of flags, a byte
 // with the length of the tag, the tag, and the value.
 func decodeRecords(answer dnsmessage.Message) (records []Record, _ error) {
+	// A name that does not exist is no error. It just has no records.
 	if answer.RCode != dnsmessage.RCodeSuccess && answer.RCode != dnsmessage.RCodeNameError {
 		return nil, fmt.Errorf("the DNS server answers with the error %s", strings.TrimPrefix(answer.RCode.String(), "RCode"))
 	}

@@ -54,6 +54,8 @@ func (a Account) Check(records []Record) error {
 			// program that writes the certificate files.
 		case issue.account != a.URL || !slices.Contains(a.Issuers, issue.issuer):
 			return fmt.Errorf("the CAA record %.200q names another account or authority than this machine's", record.Value)
+		// The record names this account. It must also allow tls-alpn-01, the method by which the
+		// node proves that it controls the name.
 		case issue.methods == nil || slices.Contains(issue.methods, "tls-alpn-01"):
 			admitsAccount = true
 		}
