@@ -50,6 +50,8 @@ func (r *Replacement) Prepare() error {
 	}
 	defer old.Close()
 
+	// Overwrite in place if a rename would lose something. Content may already have some of the old
+	// file's access rights, so make it private again.
 	if !canRenameOver(old) || CopyAccess(r.Content, old) != nil {
 		r.InPlace = true
 		MakePrivate(r.Content)
@@ -59,6 +61,8 @@ func (r *Replacement) Prepare() error {
 
 // Finish puts the content in the old file's place.
 func (r *Replacement) Finish() error {
+	// Try the rename first. A file that is a mount point cannot be renamed over, so it is
+	// overwritten in place instead.
 	if !r.InPlace {
 		err := r.Rename()
 		if isMountPoint := errors.Is(err, syscall.EBUSY); !isMountPoint {

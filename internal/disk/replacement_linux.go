@@ -60,8 +60,7 @@ func reserveSpace(f *os.File, size int64) error {
 		return err
 	}
 
-	// Check the free space first, because a failed fallocate keeps the blocks that it has
-	// allocated, and would leave the disk full.
+	// statOf's Blocks counts the space that f already takes, in units of 512 bytes.
 	if free, _ := Space(f.Name()); size-statOf(info).Blocks*512 > free {
 		return unix.ENOSPC
 	}

@@ -35,6 +35,8 @@ func CopyAccess(dst, old *os.File) error {
 	if err != nil {
 		return err
 	}
+	// Drop the bits that a write would drop. A write clears setgid only if the group may execute
+	// the file.
 	mode := want.Mode()
 	if os.Geteuid() != 0 {
 		mode &^= fs.ModeSetuid

@@ -30,6 +30,7 @@ func renameOpenFile(f *os.File, to string) error {
 	return Rename(f.Name(), to)
 }
 
+// reserveSpace does nothing on Windows.
 func reserveSpace(*os.File, int64) error { return nil }
 
 // SyncAll writes many files to disk, one by one. Windows has no call that lets an ordinary user
@@ -70,6 +71,7 @@ func MakePrivate(f *os.File) {
 		return
 	}
 
+	// This SDDL text means: inherit nothing, and allow the owner full access.
 	if private, err := windows.SecurityDescriptorFromString("D:P(A;;FA;;;" + owner.String() + ")"); err == nil {
 		_ = setSecurity(f, windows.WRITE_DAC, windows.DACL_SECURITY_INFORMATION, private)
 	}
@@ -83,6 +85,7 @@ func canRenameOver(old *os.File) bool {
 		return false
 	}
 
+	// Opening the file with the right to delete it only tests for that right.
 	err := withAccess(old, windows.DELETE, func(windows.Handle) error { return nil })
 	return !errors.Is(err, windows.ERROR_ACCESS_DENIED)
 }
