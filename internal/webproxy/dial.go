@@ -44,6 +44,7 @@ func (p *Proxy) Dial(ctx context.Context, address string) (net.Conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	status, err := sendConnect(conn, address, u.User)
 	switch {
+	// stop returns false if ctx has ended, which has closed the connection.
 	case !stop():
 		return nil, &Error{fmt.Sprintf("the proxy %s did not reach %s in time", p, address), unreachableHint, false, ctx.Err()}
 	case err == nil && status/100 == 2:

@@ -102,9 +102,13 @@ func (p *Proxy) LogValue() slog.Value { return slog.StringValue(p.Address()) }
 // RoutesTo reports whether address, which is HOST:PORT, may be reached through the proxy and
 // whether it may be reached directly. At least one result is true.
 func (p *Proxy) RoutesTo(address string) (proxied, direct bool) {
+	// Without a proxy, every connection is direct. A proxy that was configured for warren is the
+	// only route.
 	if p == nil || !p.Optional {
 		return p != nil, p == nil
 	}
+	// A proxy from the environment is an alternative to the direct route, unless the address is
+	// loopback or is in NO_PROXY.
 	env := httpproxy.Config{HTTPSProxy: p.URL, NoProxy: p.Except}
 	proxyURL, err := env.ProxyFunc()(&url.URL{Scheme: "https", Host: address})
 	return err == nil && proxyURL != nil, true
