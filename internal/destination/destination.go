@@ -34,6 +34,8 @@ var ErrMetadata = errors.New("link-local and cloud metadata addresses are refuse
 // CheckHost returns ErrMetadata if host is a link-local address or the address of a cloud's
 // metadata service. It does not resolve names, so every name passes.
 func CheckHost(host string) error {
+	// A name gives the zero address, which passes both checks. The four listed addresses are those
+	// of metadata services that are not link-local.
 	ip, _ := netip.ParseAddr(host)
 	switch ip = ip.Unmap().WithZone(""); ip.String() {
 	case "fd00:ec2::254", "fd20:ce::254", "100.100.100.200", "168.63.129.16":
