@@ -28,6 +28,7 @@ var (
 // CheckJSON refuses JSON that is nested too deeply or has more than maxValues values. It leaves the
 // syntax to the decoder.
 func CheckJSON(text []byte, maxValues int) error {
+	// The values are estimated by counting the opening brackets and the commas outside strings.
 	depth, values := 0, 0
 	inString := false
 	for i := 0; i < len(text); i++ {
@@ -75,6 +76,8 @@ type boundedTokens struct {
 var errTooManyAttributes = fmt.Errorf("%w: over %d attributes in one element", ErrTooWide, maxAttributes)
 
 func (b *boundedTokens) Token() (xml.Token, error) {
+	// If the next token is a tag, count its equal signs before the decoder allocates its
+	// attributes.
 	if rest, isTag := bytes.CutPrefix(b.text[b.decoder.InputOffset():], []byte("<")); isTag {
 		untilNextTag, _, _ := bytes.Cut(rest, []byte("<")) // no attribute may hold a "<"
 		if bytes.Count(untilNextTag, []byte("=")) > maxEqualSigns {
