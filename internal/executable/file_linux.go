@@ -19,6 +19,7 @@ func Create(name, dir string, program io.Reader) (*os.File, error) {
 		return createOnDisk(name, dir, program)
 	}
 
+	// The seals keep the program from being changed once it has been copied.
 	if _, err = io.Copy(file, program); err == nil {
 		_, err = unix.FcntlInt(file.Fd(), unix.F_ADD_SEALS, unix.F_SEAL_SEAL|unix.F_SEAL_SHRINK|unix.F_SEAL_GROW|unix.F_SEAL_WRITE)
 	}
