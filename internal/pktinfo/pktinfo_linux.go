@@ -16,6 +16,7 @@ func enablePacketInfo(socket *net.UDPConn) {
 
 	// Errors are ignored: without the option, routing chooses the source address.
 	_ = raw.Control(func(fd uintptr) {
+		// Only an IPv6 socket accepts the first option. An IPv4 socket gets the second.
 		if unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1) != nil {
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_PKTINFO, 1)
 		}
