@@ -107,6 +107,8 @@ func notify(c chan<- struct{}) {
 
 // Run reports changes of the power state and applies the holds, until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
+	// watchSleep hands each status to the loop below, and then waits on handled. That delays sleep
+	// until Config.Changed has returned.
 	reports := make(chan Status)
 	handled := make(chan struct{}, 1)
 	var g errgroup.Group
@@ -137,6 +139,8 @@ func (m *Monitor) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return g.Wait()
 		case next := <-reports:
+			// The limit counts from the first announcement of sleep. If the timer fires while the
+			// machine is awake, it changes nothing.
 			if !status.Suspending {
 				overdue = time.After(suspendLimit)
 			}
@@ -192,6 +196,8 @@ func (m *Monitor) stayAwake(ctx context.Context) {
 			continue
 		}
 
+		// Without holds, end the request. With holds, make one after holdDelay, unless it is open
+		// or already planned.
 		if !m.isHeld() {
 			closeRequest()
 			requestDue = nil

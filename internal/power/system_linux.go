@@ -150,6 +150,7 @@ func (l logind) followSignals(ctx context.Context, report func(Status)) error {
 		case s.Sender == busName && s.Name == busName+".NameOwnerChanged":
 			// logind has started or stopped.
 			renewDelayLock()
+		// Ignore everything but logind's PrepareForSleep.
 		case s.Sender != logindSender || s.Name != loginInterface+".PrepareForSleep" || len(s.Body) != 1:
 		// The machine is about to sleep.
 		case s.Body[0] == true:

@@ -44,6 +44,7 @@ func (s Status) afterEvent(event uint32, display *broadcastSetting) Status {
 		s.Suspending = false
 	case eventSettingChange:
 		s.Standby = display.value == 0
+		// A display that comes on also shows that the machine is no longer suspending.
 		s.Suspending = s.Suspending && s.Standby
 	}
 	return s
