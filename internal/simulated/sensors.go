@@ -83,6 +83,8 @@ func New(broker Broker, count int) (*Sensors, error) {
 // the interval.
 func (s *Sensors) Run(ctx context.Context, interval time.Duration) {
 	const minPause = 10 * time.Millisecond
+	// After each pause, send the reports that have become due. due is how many should have been
+	// sent since the beginning.
 	for began, sent := time.Now(), 0; len(s.all) > 0 && retry.Pause(ctx, max(minPause, interval/time.Duration(len(s.all)))); {
 		for due := int(float64(len(s.all)) * float64(time.Since(began)) / float64(interval)); sent < due; sent++ {
 			s.Report(s.all[sent%len(s.all)].Name)
