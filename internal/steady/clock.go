@@ -88,6 +88,7 @@ func (c *Clock) readBounds() (earliest, latest time.Time) {
 	}
 
 	c.state.advance(max(0, now.Sub(c.lastRead)), wall)
+	// A wall clock that has been set back is accepted at once if its time is plausible.
 	if wall.Before(c.state.Time) && c.cfg.Plausible != nil && c.cfg.Plausible(wall) {
 		c.state = clockState{Time: wall}
 	}
@@ -109,13 +110,15 @@ func (c *clockState) advance(elapsed time.Duration, wall time.Time) {
 	c.Time = c.Time.Add(elapsed)
 	c.Doubted += elapsed
 	gap := wall.Sub(c.Time)
-	// Keep only the part of the jump that the wall clock has not taken back.
+	// Keep only the part of the jump that the wall clock has not taken back, by clamping Jump
+	// between 0 and gap.
 	c.Jump = min(max(c.Jump, min(gap, 0)), max(gap, 0))
 
 	// Accept the jump. Any further jump since then starts its own period of doubt.
 	if c.Doubted >= min(c.Jump.Abs(), MaxDoubt) {
 		*c = clockState{Time: c.Time.Add(c.Jump), Jump: gap - c.Jump}
 	}
+	// A small difference is accepted at once.
 	if wall.Sub(c.Time).Abs() <= saveInterval {
 		*c = clockState{Time: wall}
 	}
