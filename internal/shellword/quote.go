@@ -37,6 +37,8 @@ func quoteWindows(word string) string {
 	switch {
 	case isPlain(word, `/.-_\:`):
 		return word
+	// Double quotes do not protect these characters in both shells, and a final backslash would
+	// escape the closing quote. So use PowerShell's single quotes.
 	case strings.ContainsAny(word, "\"$`%") || strings.HasSuffix(word, `\`):
 		return "'" + strings.ReplaceAll(word, "'", "''") + "'"
 	}
