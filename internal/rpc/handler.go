@@ -36,6 +36,8 @@ func (d Definition[H]) Handler(implementation H, options ...Option) (pattern str
 		return h
 	})
 
+	// The path of a service that is not generated cannot be derived from its name, so such a
+	// service is set up at once.
 	pattern, isGenerated := generatedPath(reflect.TypeFor[H]())
 	if !isGenerated {
 		pattern = mounted().path
@@ -60,6 +62,7 @@ type procedureMux struct {
 
 // Handle implements connecthttp.ServeMux.
 func (h *procedureMux) Handle(pattern string, procedure http.Handler) {
+	// A pattern that ends in a slash is the path of the whole service, and not a procedure.
 	if strings.HasSuffix(pattern, "/") {
 		h.path = pattern
 		return
@@ -87,7 +90,8 @@ func (s settings) wrapProcedure(next connect.ServerFunc) connect.ServerFunc {
 
 		err := runIntercepted(ctx, s.handlerInterceptors, spec.Procedure, func(ctx context.Context) error {
 			err := next(ctx, spec, stream)
-			// The interceptors do not see this error.
+			// Hide the error of an unreadable request from the interceptors. It is returned
+			// unchanged below.
 			if request.readErr != nil {
 				return nil
 			}
