@@ -115,8 +115,11 @@ func (l *Logind) answerCall(call *dbus.Message) {
 		dbus.FieldDestination: call.Headers[dbus.FieldSender], dbus.FieldReplySerial: dbus.MakeVariant(call.Serial()),
 	}}
 	switch member := call.Headers[dbus.FieldMember].Value(); {
+	// The only property that clients read is the chassis.
 	case member == "Get":
 		reply.Body = []any{dbus.MakeVariant(l.chassis)}
+	// The arguments of Inhibit are the subject, who asks, the reason and the mode. systemd knows
+	// the mode block-weak only from version 257.
 	case member == "Inhibit" && (call.Body[3] != "block-weak" || l.version >= 257):
 		ours, theirs, err := os.Pipe()
 		if err != nil {
