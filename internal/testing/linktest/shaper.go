@@ -55,6 +55,7 @@ func (s *Shaper) Admit(now time.Time, size int) (time.Time, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	// Drop the packet during a burst of losses or if the queue is full, and otherwise at random.
 	wait := max(s.idleAt.Sub(now), 0)
 	if now.Before(s.burstEnd) || wait > cmp.Or(s.link.Queue, defaultQueue) {
 		return time.Time{}, false
@@ -64,6 +65,8 @@ func (s *Shaper) Admit(now time.Time, size int) (time.Time, bool) {
 		return time.Time{}, false
 	}
 
+	// The packet leaves after those in the queue, and travels for half a round trip plus jitter. It
+	// never arrives before an earlier packet, unless that one was held back.
 	transmission := time.Duration(float64(size) * 8 * float64(time.Microsecond) / s.link.Mbit)
 	s.idleAt = now.Add(wait + transmission)
 	jitter := time.Duration(s.random.Float64() * float64(s.link.Jitter))
