@@ -208,6 +208,7 @@ func (s *Server) answerRequest(r *http.Request) (status int, data any) {
 				config[name] = g.intSetting(name)
 			}
 		}
+		// Pending settings are included unless the request asks for the current ones.
 		for name, value := range g.pending {
 			if r.Form.Get("current") != "1" {
 				config[name] = value
@@ -252,6 +253,7 @@ func (s *Server) listResources() []object {
 		}
 		all = append(all, entry)
 
+		// A guest on a node that is offline is listed without its status and figures.
 		if s.offline[g.Node] {
 			continue
 		}
@@ -313,6 +315,8 @@ func (s *Server) updateConfig(g *Guest, r *http.Request) (int, any) {
 			delete(g.Config, value)
 		case name == "revert":
 			clear(g.pending)
+		// These changes apply at once: any to a container or a stopped machine, the tags, and what
+		// the machine can hot-plug. All others wait for its next start.
 		case g.Container, g.Status == "stopped", name == "tags", name == "vcpus" && strings.Contains(hotplug, "cpu"), name == "memory" && strings.Contains(hotplug, "memory"):
 			g.Config[name] = value
 		default:
