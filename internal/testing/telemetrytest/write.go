@@ -23,18 +23,20 @@ func EncodeWrite(samples ...Sample) []byte {
 		return protowire.AppendBytes(protowire.AppendTag(b, n, protowire.BytesType), v)
 	}
 
-	// The request is a protobuf WriteRequest with one TimeSeries for each sample.
-	var request, series, b []byte
+	// The request is a protobuf WriteRequest with one TimeSeries (field 1) for each sample. A
+	// TimeSeries has labels (1) and samples (2). A label has a name (1) and a value (2), and a
+	// sample has a value (1) and a time (2).
+	var request, series, field []byte
 	for _, s := range samples {
 		series = series[:0]
 		for pair := range slices.Chunk(s.Labels, 2) {
-			b = appendField(appendField(b[:0], 1, []byte(pair[0])), 2, []byte(pair[1]))
-			series = appendField(series, 1, b)
+			field = appendField(appendField(field[:0], 1, []byte(pair[0])), 2, []byte(pair[1]))
+			series = appendField(series, 1, field)
 		}
 
-		b = protowire.AppendFixed64(protowire.AppendTag(b[:0], 1, protowire.Fixed64Type), math.Float64bits(s.Value))
-		b = protowire.AppendVarint(protowire.AppendTag(b, 2, protowire.VarintType), uint64(s.At.UnixMilli()))
-		request = appendField(request, 1, appendField(series, 2, b))
+		field = protowire.AppendFixed64(protowire.AppendTag(field[:0], 1, protowire.Fixed64Type), math.Float64bits(s.Value))
+		field = protowire.AppendVarint(protowire.AppendTag(field, 2, protowire.VarintType), uint64(s.At.UnixMilli()))
+		request = appendField(request, 1, appendField(series, 2, field))
 	}
 	return snappy.Encode(nil, request)
 }
