@@ -11,6 +11,7 @@ import (
 // Folder returns the path of the repository's bin folder if that holds restic, and "" otherwise.
 func Folder() string {
 	dir, _ := os.Getwd() // after an error, nothing is found
+	// Walk up from the working directory. The file tools/restic/go.mod marks the repository's root.
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(filepath.Join(dir, "tools", "restic", "go.mod")); err != nil {
 			continue
