@@ -16,9 +16,12 @@ import (
 func Binding(s *agentlessv1.Source) string {
 	digest := sha256.New()
 	fmt.Fprintf(digest, "%q %x %q %q", s.GetId(), s.GetSecret().GetId(), s.GetKind(), s.GetTarget())
-	if s.GetDelegated() { // so that a manager cannot copy the sealed secret of an admin's source
+	// A delegated source is one that its customer's managers may change. That is part of the
+	// digest, so that a manager cannot copy the sealed secret of an admin's source.
+	if s.GetDelegated() {
 		fmt.Fprintf(digest, " delegated to %q", s.GetCustomer())
 	}
+	// BindsSecret marks the options that decide who receives the secret.
 	for _, name := range slices.Sorted(maps.Keys(s.GetOptions())) {
 		if OptionOf(KindOf(s.GetKind()), name).GetBindsSecret() {
 			fmt.Fprintf(digest, " %q=%q", name, s.GetOptions()[name])

@@ -62,6 +62,7 @@ func ParseTarget(k *agentlessv1.Kind, text string) (Target, error) {
 
 	portNumber, portErr := strconv.ParseUint(port, 10, 16)
 	switch {
+	// The port is invalid, or the text itself gives it as 0. err is nil if the text has a port.
 	case portErr != nil, err == nil && portNumber == 0:
 		return Target{}, errors.New("the port has to be from 1 to 65535")
 	case portNumber == 0 && k.GetTarget() == agentlessv1.TargetForm_TARGET_FORM_HOST_PORT:
