@@ -134,6 +134,7 @@ func (s subject) longestTimeAsMember(machines []*fleetv1.SearchHit) time.Duratio
 // samples would be wrong, because there is one sample each minute and another at each change.
 func (src Source) queryUptimes(ctx context.Context, machines []*fleetv1.SearchHit, s subject) (map[string]uptime, []string, error) {
 	period := s.longestTimeAsMember(machines)
+	// The grid has about 10,000 points, but its step stays between a second and a minute.
 	step := min(max(period/10_000, time.Second), time.Minute).Truncate(time.Second)
 	out := map[string]uptime{}
 	var warnings []string
@@ -190,6 +191,7 @@ func (src Source) queryUptimes(ctx context.Context, machines []*fleetv1.SearchHi
 					continue
 				}
 				u := out[node]
+				// i is the index of the result's expression in expressions.
 				switch i {
 				case 0:
 					u.observed = time.Duration(values[0] * float64(step))

@@ -26,6 +26,7 @@ func unmatchedGroups(selector []string, machines []*fleetv1.SearchHit) []string 
 	return slices.DeleteFunc(slices.Clone(selector), func(word string) bool {
 		kind, name := parseGroup(word)
 		g := map[string]fleet.Groups{"tag": {Tags: []string{name}}, "site": {Sites: []string{name}}, "customer": {Customers: []string{name}}}[kind]
+		// Leave out a word that names no group, or whose group has a machine.
 		return kind == "" || slices.ContainsFunc(machines, func(hit *fleetv1.SearchHit) bool {
 			return g.Match(hit.GetRecord().GetTags(), hit.GetRecord().GetSite(), hit.GetRecord().GetCustomer())
 		})

@@ -34,6 +34,7 @@ func (src Source) buildHealth(ctx context.Context, s subject) (*table, error) {
 			// The summary of an alert about several machines may name some that this report does
 			// not cover, so each machine gets an alert with a neutral summary.
 			neutral := &fleetv1.Alert{Severity: a.GetSeverity(), Summary: s.T("Went down together with other machines", "Zusammen mit anderen Geräten ausgefallen")}
+			// The alert covers several devices of one source, and need not mean that they are down.
 			if a.GetCause() == "source" {
 				neutral.Summary = s.T("%[1]s, like other devices of its source", "%[2]s, wie andere Geräte seiner Quelle", a.GetName(), cmp.Or(s.RuleTitle(a.GetName()), a.GetName()))
 			}
@@ -73,11 +74,15 @@ func (src Source) buildHealth(ctx context.Context, s subject) (*table, error) {
 		var problems []string
 		for _, a := range alerts {
 			problem := cmp.Or(strings.TrimSuffix(a.GetSummary(), "."), a.GetName())
+			// Summaries are in English, so a German report shows the title of a default rule
+			// instead.
 			if title := s.RuleTitle(a.GetName()); s.Language == German && a.GetDefaultRule() && title != "" {
 				problem = joinNonEmpty(": ", title, a.GetThing())
 			}
 			problems = append(problems, problem)
 		}
+		// A device without an agent has a Reason if it gives no current answer. That is shown if no
+		// alert explains the problem.
 		if reason := hit.GetRecord().GetAgentless().GetReason(); len(problems) == 0 && reason != "" {
 			problems = append(problems, s.T("%s", "Keine aktuelle Antwort (%s)", reason))
 		}
@@ -174,6 +179,8 @@ func machineHealth(hit *fleetv1.SearchHit, firing []*fleetv1.Alert, evaluatedAt 
 		return "warning"
 	case isAgentless(hit) && !hit.GetRecord().GetOnline(), hit.GetRecord().GetState() == "expired":
 		return "unknown"
+	// The rules were not evaluated recently, or the readings were old then, so the lack of alerts
+	// proves nothing.
 	case now.Sub(time.UnixMilli(evaluatedAt)) > staleAfter, evaluatedAt-hit.GetSummary().GetReadings().GetTime() > staleAfter.Milliseconds():
 		return "unknown"
 	}

@@ -121,6 +121,8 @@ func TakeNotes(ctx context.Context, catalog fleetv1connect.CatalogServiceClient,
 			return notes, err
 		}
 		for _, e := range events.GetEvents() {
+			// On Windows the kernel's version is the build number, which changes with each
+			// cumulative update.
 			if kind := e.GetEvent().GetKind(); kind == "package.changed" || kind == "kernel.changed" && c.OS == "windows" {
 				notes.Work[node] = append(notes.Work[node], Work{Time: e.GetTime() / 1000, Kind: Updated})
 			}
@@ -140,6 +142,7 @@ func conditionOf(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, now time.Time
 		Pending: updates.GetPending(), Security: updates.GetSecurity(), Held: len(updates.GetHeldSecurity()) > 0,
 	}
 
+	// Posture checks apply only to machines with an agent.
 	if s.GetRecord().GetAgentless() == nil {
 		checks := posture.Judge(s, now)
 		if score, known := posture.Score(checks); known {

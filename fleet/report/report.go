@@ -126,6 +126,7 @@ func renderUntil(ctx context.Context, src Source, req *fleetv1.RenderReportReque
 	switch {
 	case err != nil:
 		return nil, nil, err
+	// build is nil for a summary, which always covers a calendar month.
 	case req.GetSince() != 0 && (build == nil || req.GetMonth() != ""):
 		return nil, nil, rpc.Refuse(connect.CodeInvalidArgument, "--month "+now.Format(MonthLayout)+" without --since", "this report covers a calendar month")
 	case build == nil:
@@ -176,6 +177,8 @@ func (src Source) selectMachines(ctx context.Context, selector []string) (hits [
 	if err != nil {
 		return nil, 0, err
 	}
+	// NoInventory and NoAgentless say why the search could not get the inventories, or the devices
+	// without an agent.
 	if reason := found.GetNoInventory(); reason != "" {
 		return nil, 0, rpc.Refuse(connect.CodeUnavailable, "warren controllers", "a report needs a controller: %s", reason)
 	}

@@ -83,6 +83,7 @@ func (s *Scheduler) sendDueIssues(ctx context.Context, before map[string]issuePr
 		p := before[issue.ID]
 		if !p.done && !now.Before(p.retryAt) && now.Sub(issue.Due) < maxDelay {
 			if p.done, err = s.sendAndRecord(ctx, roster, issue); err != nil {
+				// The pause doubles with each failure, from one minute up to 64.
 				p.retryAt = now.Add(time.Minute << min(p.failures, 6))
 				p.failures++
 			}

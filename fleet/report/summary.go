@@ -54,6 +54,7 @@ func (src Source) renderSummary(ctx context.Context, req *fleetv1.RenderReportRe
 			return nil, err
 		}
 		if words := unmatchedGroups(otherWords, machines); len(words) > 0 || len(machines) == 0 {
+			// Name the first group that matches nothing, or else all the words together.
 			return nil, noMatch(append(words, strings.Join(otherWords, " "))[0])
 		}
 		summaryReq.Nodes = machineIDs(machines)

@@ -158,6 +158,7 @@ func csvLine(cells []string) string {
 	for i, c := range cells {
 		first, _ := utf8.DecodeRuneInString(c)
 		startsWithSymbol := c != "" && !unicode.IsLetter(first) && !unicode.IsDigit(first)
+		// Until this assignment, quoted says whether the previous cell was quoted.
 		if quoted = quoted && startsWithSymbol || unicode.IsSpace(first) || strings.ContainsAny(c, ",\"\r\n"); quoted {
 			out[i] = `"` + strings.ReplaceAll(c, `"`, `""`) + `"`
 		}
