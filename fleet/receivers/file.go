@@ -50,6 +50,7 @@ func Parse(text []byte) (*File, error) {
 			return FromNode(&yaml.Node{Kind: yaml.MappingNode}), nil
 		case err != nil:
 			return nil, errors.New("the receivers file is not valid YAML")
+		// Skip an empty YAML document, and try the next one.
 		case len(document.Content) == 0 || document.Content[0].ShortTag() == "!!null":
 		case document.Content[0].Kind != yaml.MappingNode:
 			return nil, errors.New(`the receivers file does not consist of "key: value" lines`)
@@ -187,6 +188,8 @@ func (f *File) Edit(edits ...*fleetv1.ReceiversItem) error {
 
 	for _, edit := range edits {
 		item := f.root
+		// Find or add the item that the edit applies to. Without a section, that is the file's top
+		// level.
 		switch section := edit.GetSection(); {
 		case section == "":
 		case section != Receivers && section != Routes:

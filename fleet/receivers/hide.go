@@ -74,6 +74,7 @@ func redactComments(n *yaml.Node, secrets []string) (redacted int) {
 			}
 			for _, secret := range secrets {
 				if at := strings.Index(line, secret); at >= 0 {
+					// At least the comment's first character, its "#", stays.
 					end = min(end, max(at, 1))
 				}
 			}

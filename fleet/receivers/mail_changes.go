@@ -33,6 +33,7 @@ func (f *File) MailChanges(old *File, knownRenames map[string]string) MailChange
 		switch newName := knownRenames[name]; {
 		case newName != name && after[newName] != "":
 			out.Renamed[name] = newName
+		// The receiver still exists under its name.
 		case after[name] != "":
 		case len(candidates) == 1:
 			out.Renamed[name] = candidates[0]

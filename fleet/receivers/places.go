@@ -69,7 +69,10 @@ func (p *Places) Sites(value string, customers []string) []string {
 	for s := range p.sites {
 		short := identity.ShortSite(s.name, s.customer)
 		switch {
+		// Skip the sites of customers that the route is not for.
 		case len(customers) > 0 && !slices.Contains(codes, s.customer):
+		// The route matches the value as it is. A short name is enough for that only if the route
+		// names customers.
 		case strings.EqualFold(s.name, value), len(customers) > 0 && strings.EqualFold(short, value):
 			return []string{value}
 		case identity.Label(s.name) == label:

@@ -170,6 +170,8 @@ func (f *File) Reveal(secrets map[string][]byte) (mistakes []Mistake) {
 			continue
 		}
 
+		// Find the secret: either the Nth secret of a file that was sealed whole, or a document of
+		// its own. It stays empty if it is not found.
 		var secret secretDocument
 		destination := maskedDestinations[i]
 		if name := match[1]; strings.HasPrefix(name, wholeFilePrefix) {
@@ -188,6 +190,8 @@ func (f *File) Reveal(secrets map[string][]byte) (mistakes []Mistake) {
 		switch {
 		case secret.Value == "" || placeholderPattern.MatchString(secret.Value):
 			mistakes = append(mistakes, Mistake{s.node.Line, match[0] + " stands for no secret that this controller has; put the real value back"})
+		// Both the destination and the visible text around the placeholder must be those that the
+		// secret was sealed with.
 		case !slices.Equal(secret.Destination, destination) || strings.TrimSpace(s.node.Value) != s.maskSecret(secret.Value, match[0]):
 			mistakes = append(mistakes, Mistake{s.node.Line, "the hidden " + s.key + " was given for another server, address or user; to send it there, put the real value back"})
 		default:

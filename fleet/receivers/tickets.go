@@ -58,5 +58,6 @@ func (f *File) routedCustomers(receiver string) []string {
 // stands for all customers.
 func hasMoreCustomers(before, after []string) bool {
 	isNew := func(customer string) bool { return !slices.Contains(before, customer) }
+	// If before includes all customers, no customer is new.
 	return isNew("") && slices.ContainsFunc(after, isNew)
 }
