@@ -35,6 +35,8 @@ func Bind(s *jobv1.LibraryScript, values map[string]string, secrets, args []stri
 	work := &jobv1.Work{What: &jobv1.Work_Script{Script: program}, Parameters: map[string]string{}, Secrets: slices.Clone(secrets)}
 	maps.Copy(work.Parameters, values)
 
+	// Declared means that the script has a header, which must then name every parameter and secret
+	// that is given.
 	for _, name := range append(slices.Sorted(maps.Keys(values)), secrets...) {
 		if s.GetDeclared() && findParameter(s, name) == nil {
 			return nil, unknownParameterError(s, name)

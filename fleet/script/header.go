@@ -33,6 +33,7 @@ func Parse(extension, text string) (*jobv1.LibraryScript, error) {
 		return nil, err
 	}
 	switch {
+	// The extension is valid if Extension finds it again in a file name that ends in it.
 	case Extension("a"+extension) != extension:
 		return nil, fmt.Errorf("%.20q is not the extension of a file", extension)
 	case !strings.HasPrefix(text, "#!") && strings.HasPrefix(strings.TrimSpace(text), "#!"):
@@ -121,6 +122,7 @@ func decodeHeader(lines []string) (*yaml.Node, error) {
 		}
 
 		comment, ok := strings.CutPrefix(strings.TrimSpace(line), "#")
+		// A line of code ends the comment before the header was closed.
 		if !ok && comment != "" {
 			break
 		}

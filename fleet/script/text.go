@@ -80,6 +80,7 @@ func canHideCode(r rune) bool {
 // extension is a few letters and digits and begins with a letter.
 func Extension(file string) string {
 	ext := strings.ToLower(path.Ext(file))
+	// An extension that is the whole name, as in ".profile", does not count.
 	hasBadLength := len(ext) < 2 || len(ext) > maxExtension || len(ext) == len(file)
 	if hasBadLength || ext[1] <= '9' || strings.ContainsFunc(ext[1:], notAlphanumeric) {
 		return ""
