@@ -148,6 +148,8 @@ func (s *Sampler) takeReading(ctx context.Context, a activity) reading {
 		r = append(r, s.cfg.ExtraSamples()...)
 	}
 
+	// A reading is settled once the mounts can be listed, and the boot lies far enough back for all
+	// of them to be there.
 	r.addSettled(len(volumes) > 0 && time.Duration(uptimeSeconds)*time.Second >= bootSettleTime)
 	r = s.limiter.Fit(r, time.Now())
 	// Add the time last, since controllers compare it with the moment of Outbox.Put.

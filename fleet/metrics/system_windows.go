@@ -112,6 +112,7 @@ func interfaceCounters(context.Context) []net.IOCountersStat {
 		row := &rows[i]
 		n := net.IOCountersStat{Name: windows.UTF16ToString(row.Alias[:]), BytesRecv: row.InOctets, BytesSent: row.OutOctets, Errin: row.InErrors, Errout: row.OutErrors}
 		switch flags := row.InterfaceAndOperStatusFlags; {
+		// Skip filters, loopback and interfaces that are not present.
 		case flags&filterFlag != 0 || row.Type == windows.IF_TYPE_SOFTWARE_LOOPBACK || row.OperStatus == statusNotPresent:
 		case flags&hardwareFlag != 0:
 			cards = append(cards, n)
