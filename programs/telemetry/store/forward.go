@@ -70,12 +70,9 @@ type forwardCursor struct {
 type sharedProgress struct {
 	mu      sync.Mutex
 	current forwardProgress
-	// latePolls maps a device's ID to the period of its polls that have been stored behind its
-	// cursor since the last round of forwarding.
+	// latePolls maps a device's ID to the period of its polls that have filled gaps since the last
+	// round of forwarding began.
 	latePolls map[string]interval
-	// scannedUntil maps an owner's ID to the time up to which the running round of forwarding has
-	// read its readings and polls. The cursors in current move only when the round ends.
-	scannedUntil map[string]int64
 }
 
 // peek returns the progress without copying its maps, so the caller must not change them.
@@ -101,28 +98,27 @@ func cloneMap[V any](m map[string]V) map[string]V {
 	return out
 }
 
-// recordLatePoll records a poll that fills a gap at time t, if forwarding has already passed t and
-// so will not send it.
-func (p *sharedProgress) recordLatePoll(owner string, t int64) {
+// recordLatePolls records the periods, by device ID, in which polls have filled gaps. The polls must
+// have been committed, so that a round that begins later sees them.
+func (p *sharedProgress) recordLatePolls(periods map[string]interval) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t <= max(p.current.Owners[owner].Readings, p.scannedUntil[owner]) {
-		p.latePolls[owner] = p.latePolls[owner].extendedBy(interval{t, t})
+	for owner, period := range periods {
+		p.latePolls[owner] = p.latePolls[owner].extendedBy(period)
 	}
 }
 
-// recordScan records that the running round reads an owner's readings and polls up to time t.
-func (p *sharedProgress) recordScan(owner string, t int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.scannedUntil[owner] = t
-}
-
-// moveLatePollsTo adds the periods of the late polls to progress.Lacking, and forgets them.
+// moveLatePollsTo adds the late polls that forwarding has passed to progress.Lacking, and forgets
+// all of them. It runs at the start of a round, because only then are the cursors final. A poll that
+// was stored during the previous round counts as lacking even if that round still sent it.
 func (p *sharedProgress) moveLatePollsTo(progress forwardProgress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	progress.addLacking(p.latePolls)
+	for owner, period := range p.latePolls {
+		if passed := period.clampTo(0, progress.Owners[owner].Readings); !passed.isEmpty() {
+			progress.Lacking[owner] = progress.Lacking[owner].extendedBy(passed)
+		}
+	}
 	clear(p.latePolls)
 }
 
@@ -136,7 +132,6 @@ func (p *sharedProgress) set(progress forwardProgress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.current = progress
-	clear(p.scannedUntil)
 }
 
 // runForward forwards samples and maintains a primary storage, in rounds, until ctx ends.
@@ -345,7 +340,6 @@ func (f *forwarder) batchBacklog(ctx context.Context, pending *backlog, until in
 		return f.batch.flushIfFull()
 	}
 
-	f.Store.progress.recordScan(pending.owner, next.Readings)
 	err := cmp.Or(
 		f.scanSeries(ctx, pending.cursor.Readings+1, next.Readings, selectDelivered(pending.owner), addRun),
 		f.scanSeries(ctx, pending.cursor.Others+1, next.Others, selectDerived(pending.owner), addRun))

@@ -142,7 +142,9 @@ type polledDelivery struct {
 	now   int64
 	// flooded is set when the poller has exceeded its rate limit.
 	flooded bool
-	builder labels.ScratchBuilder
+	// filledGaps maps a device's ID to the period in which polls of the open transaction fill gaps.
+	filledGaps map[string]interval
+	builder    labels.ScratchBuilder
 }
 
 // deliverPolls stores the polls in a batch's entries. It also stores polls of a device that is not
@@ -153,7 +155,7 @@ func (s *Store) deliverPolls(ctx context.Context, lane *laneState, entries []*fl
 	defer s.histories.mu.Unlock()
 
 	s.histories.sweepIdle(now)
-	d := polledDelivery{laneState: lane, store: s, view: s.view.Load(), now: now}
+	d := polledDelivery{laneState: lane, store: s, view: s.view.Load(), now: now, filledGaps: map[string]interval{}}
 	for group := range slices.Chunk(entries, entriesPerCommit) {
 		if err := s.withTransaction(ctx, deliveryReserve, func(tx *transaction) error { return d.addEntries(ctx, tx, group) }); err != nil {
 			// The lane and the histories are ahead of the tsdb, so they have to be read again.
@@ -161,6 +163,9 @@ func (s *Store) deliverPolls(ctx context.Context, lane *laneState, entries []*fl
 			clear(s.histories.byDevice)
 			return err
 		}
+
+		s.progress.recordLatePolls(d.filledGaps)
+		clear(d.filledGaps)
 		if d.flooded {
 			return errFlood
 		}
@@ -263,7 +268,7 @@ func (d *polledDelivery) addPoll(ctx context.Context, tx *transaction, p *agentl
 			return err
 		}
 		order = backfill
-		d.store.progress.recordLatePoll(id, t)
+		d.filledGaps[id] = d.filledGaps[id].extendedBy(interval{t, t})
 	case otherPollerLeads && previousTime <= history.newestTime && t-previousTime <= 2*reportInterval && (history.newestOnline || up != 1):
 		// Two pollers take turns: the other one has polled since this one's last poll, which was
 		// recent. This poll is dropped, as it does not report a recovery.

@@ -307,6 +307,7 @@ func TestAGapThatIsFilledDuringForwardingCountsAsLacking(t *testing.T) {
 	m.storage = fmt.Sprintf("remote:\n  write: %s\n", fakeStorage.URL)
 	m.pass(0)
 	c.polled("02", m.backlog(1, 0)...)
+	c.polled("01", m.backlog(4, 4)...) // fills a gap in time to be sent
 
 	forwarded := make(chan error)
 	go func() { forwarded <- c.forwardOnce() }()
@@ -316,8 +317,9 @@ func TestAGapThatIsFilledDuringForwardingCountsAsLacking(t *testing.T) {
 	m.must(<-forwarded)
 
 	m.must(c.forwardOnce())
-	if c.progress.peek().Lacking[deviceID("ups")].isEmpty() {
-		t.Error("the poll was not sent, and the remote storage is not known to lack it")
+	unsent := c.now() - 3*minute
+	if got := c.progress.peek().Lacking[deviceID("ups")]; got != (interval{unsent, unsent}) {
+		t.Errorf("the remote storage is known to lack %v, want only the poll at %d", got, unsent)
 	}
 }
 

@@ -123,7 +123,6 @@ func Open(cfg Config) (*Store, error) {
 	s.versions.initialise(s.now())
 	s.progress.current = loadState[forwardProgress](s, forwardFile)
 	s.progress.latePolls = map[string]interval{}
-	s.progress.scannedUntil = map[string]int64{}
 	s.probeResult.Store(&errUnprobed)
 	return s, nil
 }
