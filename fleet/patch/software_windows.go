@@ -121,6 +121,8 @@ func (s *programRun) uninstallProgram(ctx context.Context, name string) error {
 		return err
 	}
 
+	askedBefore := s.restartsAsked
+
 	// Chocolatey goes first, since it would otherwise keep listing a package whose program is gone.
 	// Nothing more is done if removing its package has failed, or has left no program. If
 	// Chocolatey could not be asked, that is an error only if Windows lists no such program either.
@@ -137,7 +139,6 @@ func (s *programRun) uninstallProgram(ctx context.Context, name string) error {
 		return err
 	}
 	s.printLine("Removing %s.", strings.TrimSpace(p.name+" "+p.version))
-	askedBefore := s.restartsAsked
 	if path == msiexec && p.productCode() != "" {
 		err = s.runMsiexec(ctx, args, "")
 	} else {
