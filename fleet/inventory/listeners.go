@@ -69,14 +69,20 @@ func (s *socketReader) readListeners(ctx context.Context, _ readRequest) (readin
 	high := uint16(60999)
 	// If the range cannot be read, the kernel's defaults above apply.
 	_, _ = fmt.Sscan(s.readText("/proc/sys/net/ipv4/ip_local_port_range"), &low, &high)
+	// The kernel picks a port from low to high for a program that asks for no particular one. Such
+	// a port is called dynamic here, but a port below 32768 never is, even if the range starts
+	// lower.
 	isDynamic := func(sock socket) bool { return sock.address.Port() >= max(low, 32768) && sock.address.Port() <= high }
-	// A client's UDP socket looks like a listener.
+	// UDP has no listening state, so a client's unconnected socket looks like a server's. Any UDP
+	// socket with a port in the kernel's range may therefore be a client's.
 	mayBeClient := func(sock socket) bool {
 		return sock.protocol == "udp" && sock.address.Port() >= low && sock.address.Port() <= high
 	}
 
-	// Drop the possible clients that were not there at the last reading, and find the owners of new
-	// sockets.
+	// This pass does three things. It copies the known owners of the sockets that are still open
+	// into a fresh cache. It drops a possible client that was not open at the last reading, but
+	// caches its inode, so that the next reading lists it if it is still open. And it collects in
+	// ownerless the remaining sockets whose owner has yet to be searched for.
 	previousOwners := s.owners
 	s.owners = map[string]socketOwner{}
 	ownerless := map[string]bool{}
@@ -103,15 +109,20 @@ func (s *socketReader) readListeners(ctx context.Context, _ readRequest) (readin
 		})
 
 		isDHCPClient := sock.protocol == "udp" && (sock.address.Port() == 68 || sock.address.Port() == 546)
-		// A socket is no fact if it is local or multicast, or belongs to this node or a client. Any
-		// other socket is a fact under its port or, if the port is dynamic, under its program.
+		// Every socket is listed in the inventory above, but only some become facts in openPorts,
+		// which are compared between readings to yield events. The first two cases are empty
+		// because their sockets are not facts.
 		switch {
 		case ip.IsLoopback() || ip.IsMulticast() || owner.pid == s.pid || mayBeClient(sock) || isDHCPClient:
 		case owner.isWarren && sock.protocol == "udp": // another node's WireGuard and relay, as in the demo
+		// A fixed port is recorded under its protocol and number, such as "tcp/22".
 		case !isDynamic(sock):
 			openPorts.values[fmt.Sprintf("%s/%d", sock.protocol, sock.address.Port())] = owner.program
+		// The port is dynamic, and the search ended before it found the owner.
 		case !owner.searched:
 			factsComplete = false
+		// A dynamic port differs after each start, so it is recorded under its program's name. If
+		// the search finished without finding a program, the port is left out.
 		case owner.program != "":
 			openPorts.values[dynamicPortPrefix+owner.program] = owner.program
 		}

@@ -23,8 +23,9 @@ type Kind struct {
 	// MayOverrun lets a poll outlast the interval, which delays the next poll. A kind that sets it
 	// must give up on a silent device by itself.
 	MayOverrun bool
-	// Hosts returns the hosts that a source may dial if its target names none, as with a cloud's
-	// region. It may be nil.
+	// Hosts returns further hosts that the source's Dialer may connect to. A kind needs it if its
+	// target is not a host name: the target of an AWS source, for example, is a region. Other kinds
+	// leave it nil.
 	Hosts func(Source) ([]string, error)
 	// Open prepares to poll a source that source.Check has accepted. It does no I/O.
 	Open func(Source) (Prober, error)
@@ -56,7 +57,8 @@ type Source struct {
 	Dialer *Dialer
 	// Profiles are the users' own SNMP profiles.
 	Profiles []*agentlessv1.Profile
-	// Devices is nil unless the kind's sources have device sets.
+	// Devices holds the source's device set: the many devices that one source reports on, such as
+	// the sensors behind a broker. It is nil if a source of this kind is itself a single device.
 	Devices *Devices
 
 	kind *agentlessv1.Kind
@@ -70,11 +72,12 @@ func (k Kind) Source(task *agentlessv1.Task, profiles []*agentlessv1.Profile) (S
 
 	target, err := source.ParseTarget(k.Kind, task.GetSource().GetTarget())
 	s := Source{Source: task.GetSource(), Target: target, Secret: task.GetSecret(), Dialer: &Dialer{target: target}, Profiles: profiles, kind: k.Kind}
-	// GetMany is true for a kind whose sources have a device set, such as the sensors behind a
-	// broker.
+	// The kind's field Many says that each of its sources reports on a set of devices.
 	if k.GetMany() {
 		s.Devices = newDevices(s.GetId(), source.MaxDevices(k.Kind, s.Source))
 	}
+	// The dialer refuses hosts outside the target, so tell it which others the kind needs. If the
+	// target could not be parsed, skip this and return that error.
 	if err == nil && k.Hosts != nil {
 		s.Dialer.extraHosts, err = k.Hosts(s)
 	}

@@ -31,8 +31,8 @@ func Timeout() *agentlessv1.Option {
 
 // Username returns the option "username", for kinds that log in.
 func Username() *agentlessv1.Option {
-	// BindsSecret means that the option decides who gets to see the secret, so changing the option
-	// requires giving the secret again.
+	// A source's secret, such as its password, is encrypted for the current values of the options
+	// that have BindsSecret. Whoever changes the user name must therefore enter the secret again.
 	return &agentlessv1.Option{Name: "username", Type: TextOption, Help: "the user to log in as", BindsSecret: true}
 }
 
@@ -117,8 +117,10 @@ func (s Source) TLS(onCertificates func(sent []*x509.Certificate, chains [][]*x5
 	return config, nil
 }
 
-// explainUntrusted says why a certificate was refused. It keeps the reason short, so that the
-// fingerprint at the end survives the limit of Text.
+// explainUntrusted turns an error from verifying a certificate into advice for the user: renew the
+// certificate if it has expired, and otherwise trust it by its fingerprint if it is the right one.
+// The function Text cuts long messages before they are shown, so the reason is limited to 60
+// characters of the name or 90 of the error, which leaves room for the fingerprint at the end.
 func explainUntrusted(err error, serverName, fingerprint string) error {
 	var invalid x509.CertificateInvalidError
 	reason := "it is self-signed, or its issuer is unknown"
@@ -127,6 +129,7 @@ func explainUntrusted(err error, serverName, fingerprint string) error {
 		return fmt.Errorf("the certificate expired on %s; renew it", invalid.Cert.NotAfter.UTC().Format(time.DateOnly))
 	case errors.As(err, new(x509.HostnameError)):
 		reason = fmt.Sprintf("it is not for the name %.60s", serverName)
+	// An unknown authority keeps the reason set above. Any other error supplies its own text.
 	case !errors.As(err, new(x509.UnknownAuthorityError)):
 		reason = fmt.Sprintf("%.90s", strings.TrimPrefix(err.Error(), "x509: "))
 	}

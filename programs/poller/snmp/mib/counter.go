@@ -68,11 +68,16 @@ func (p *Poll) readCounters(ctx context.Context, ports []*port) (firstErr error)
 	}
 
 	for _, is64Bit := range []bool{true, false} {
+		// The numbers are columns of IF-MIB's tables. In ifEntry, 10 and 16 are ifInOctets and
+		// ifOutOctets. In ifXEntry, 6 and 10 are their 64-bit forms, ifHCInOctets and
+		// ifHCOutOctets.
 		octetColumns := columnOIDs(ifEntry, 10, 16)
 		if is64Bit {
 			octetColumns = columnOIDs(ifXEntry, 6, 10)
 		}
 
+		// The other counters always come from ifEntry, each as a pair of in and out: unicast
+		// packets (11, 17), errors (14, 20) and discards (13, 19). addRates expects this order.
 		now := p.now()
 		err := p.readPorts(ctx, portsBy64Bit[is64Bit], append(octetColumns, columnOIDs(ifEntry, 11, 17, 14, 20, 13, 19)...), func(pt *port, v []client.Value) {
 			p.addRates(pt, v, now)
@@ -95,8 +100,8 @@ func (p *Poll) addRates(pt *port, values []client.Value, now time.Time) {
 		elapsed = 0
 	}
 	if pt.physical && pt.speed > 0 {
-		// Allow twice the port's speed, in bytes per second, since agents update their counters in
-		// steps.
+		// Allow twice the port's speed, since agents update their counters in steps. The speed is
+		// in bits per second and maxRate is in bytes per second, so this is 2 * speed / 8.
 		maxRate = float64(pt.speed) / 4
 	}
 
@@ -114,11 +119,14 @@ func (p *Poll) addRates(pt *port, values []client.Value, now time.Time) {
 		}
 	}
 
-	// The pairs of counters for packets, errors and discards follow the pair for octets.
+	// Indexes 0 and 1 were the octets. Packets are at 2 and 3, errors at 4 and 5, and discards at 6
+	// and 7, each with the received count first.
 	for i, metric := range []string{series.InterfacePackets, series.InterfaceErrors, series.InterfaceDiscards} {
 		received := 2*i + 2
 		sent := received + 1
-		// Report the sum of both directions only if every counter that is present has a valid rate.
+		// Each metric is the sum of both directions. A counter that the agent does not provide is
+		// neither present nor valid, so it passes this test and adds 0. A counter that is present
+		// but has no valid rate fails the test, and the metric is left out of this poll.
 		allAreValid := valid[received] == present[received] && valid[sent] == present[sent]
 		if allAreValid && (present[received] || present[sent]) {
 			p.reading.Add(metric, rates[received]+rates[sent], label...)

@@ -114,14 +114,18 @@ func (p *Poll) readNeighbours(ctx context.Context) error {
 		enabledCapabilities
 		managementAddress
 	)
+	// Read two tables in one walk: seven columns of the table of neighbours, in the order of the
+	// constants above, and one column of the table of management addresses. Their indexes differ,
+	// so each row holds either a neighbour or an address, and its other cells are empty.
 	rows, err := p.client.Walk(ctx, append(columnOIDs(lldpRemEntry, 4, 5, 6, 7, 8, 9, 12), lldpRemManAddrIf)...)
 	if err != nil {
 		return err
 	}
 
-	// Collect one management address for each neighbour. A neighbour's index consists of a time,
-	// the local port's number and the neighbour's own number. In the table of management addresses,
-	// the address follows these three parts.
+	// First, take the rows of addresses. Their index has the form "time.port.number.address", where
+	// port is the local port's number and number identifies the neighbour. The address is read from
+	// the index; the cell only shows that the row belongs to this table. Keep each neighbour's
+	// first global unicast address under the key "port.number".
 	addresses := map[string]string{}
 	for _, row := range rows {
 		parts := strings.SplitN(row.Index, ".", 4)
@@ -134,7 +138,8 @@ func (p *Poll) readNeighbours(ctx context.Context) error {
 		}
 	}
 
-	// Group the neighbours by the name of the local port.
+	// Second, take the rows of neighbours, whose index has the form "time.port.number", and group
+	// them by the name of the local port.
 	now := p.now()
 	neighboursByPort := map[string]portNeighbours{}
 	count := 0
@@ -147,6 +152,8 @@ func (p *Poll) readNeighbours(ctx context.Context) error {
 			Name:       cells[systemName].Text(),
 			RemotePort: formatPortID(cells[portSubtype], cells[remotePort]),
 		}
+		// Skip a row with too short an index, or with neither a chassis ID nor a name. This also
+		// skips the rows of addresses.
 		if len(parts) < 2 || neighbour.GetChassisId()+neighbour.GetName() == "" {
 			continue
 		}
@@ -181,13 +188,15 @@ func (p *Poll) readNeighbours(ctx context.Context) error {
 		neighboursByPort[neighbour.GetPort()] = onPort
 	}
 
-	// Keep the earlier neighbours of ports that have none now. They do not age while the port is
-	// down.
+	// A port that has no neighbours in this poll keeps its earlier ones for neighbourRetention.
+	// That time only runs while the port is up: in any other state, each poll resets lastSeen.
 	for _, pt := range p.ports {
 		if onPort, had := p.neighbours[pt.name]; had && neighboursByPort[pt.name].list == nil {
 			if pt.state != "up" {
 				onPort.lastSeen = now
 			}
+			// count continues from the loop above, so earlier neighbours are kept only while the
+			// current and the earlier ones together number at most twice maxNeighbours.
 			count += len(onPort.list)
 			if now.Sub(onPort.lastSeen) < neighbourRetention && count <= 2*maxNeighbours {
 				neighboursByPort[pt.name] = onPort
