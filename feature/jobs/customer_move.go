@@ -20,8 +20,12 @@ import (
 // customerOrSiteField matches a search expression that uses a device's customer or site.
 var customerOrSiteField = regexp.MustCompile(`\bdevice\s*\.\s*(customer|site)\b`)
 
-// namedCustomers maps the ID of each device that a selector picks by customer or site to the code
-// of the device's customer. saved maps the names of saved searches to their queries.
+// namedCustomers returns the customer code, by device ID, of each device that a selector picks by
+// its customer or site. The job runs on such a device only while it belongs to that customer (see
+// job.Draft.Customers). Devices without a customer are left out.
+//
+// words are the selector's words, and devices are the devices that it has already selected. saved
+// maps the names of saved searches to their queries.
 func namedCustomers(words []string, saved map[string]string, devices []trust.Device) map[identity.NodeID]string {
 	var groups fleet.Groups
 	byExpression := false
@@ -35,6 +39,8 @@ func namedCustomers(words []string, saved map[string]string, devices []trust.Dev
 		} else if customer, ok := strings.CutPrefix(query, "customer:"); ok {
 			groups.Customers = append(groups.Customers, customer)
 		} else if search.IsExpression(query) && customerOrSiteField.MatchString(query) {
+			// The expression is not evaluated here. Once one mentions a customer or site, every
+			// selected device counts as picked that way.
 			byExpression = true
 		}
 	}
@@ -59,6 +65,9 @@ type customerMove struct {
 func (m customerMove) stopsJob(ctx context.Context, j *verifiedJob, requiredCustomer string) bool {
 	work := j.response.GetWork()
 	scope := j.GetScope()
+	// The job runs on a machine if three things hold. The machine belongs to requiredCustomer, if
+	// that is set. It belongs to the customer of the job's script, if the script has one. And if
+	// the job has a scope, the machine is in that scope and may match the scope's filter.
 	runsOn := func(machine job.Machine) bool {
 		return job.Belongs(machine.Customer, requiredCustomer) && job.RunsFor(work, machine.Customer) &&
 			(scope == nil || machine.In(scope) && m.mayMatch(ctx, scope.GetFilter(), machine))
@@ -151,7 +160,10 @@ func machinesLosingJob(ctx context.Context, j *verifiedJob, moves []customerMove
 
 	for _, m := range moves {
 		id := m.before.ID
-		// A job with a scope may cover any machine, and stopsJob checks whether it does.
+		// A job with a scope may cover any machine, and stopsJob checks whether it does. Any other
+		// job lists its targets in j.full, the signed job. Here j.full is nil if the caller may not
+		// read the job's work. The targets and their required customers are then unknown, so only a
+		// job with a scope can be reported.
 		targeted := j.GetScope() != nil || j.full != nil && slices.Contains(j.full.Targets, id)
 		var requiredCustomer string
 		if j.full != nil {

@@ -14,11 +14,12 @@ import (
 	"warren/session/recording"
 )
 
-// searchBudget is the time after which one page of a search starts on no further recording.
+// searchBudget limits the time spent on one page of a search. List checks it after each recording,
+// so a recording that is being searched is finished, and the rest are left for the next page.
 const searchBudget = 2 * time.Second
 
-// List implements RecordingService. It returns one page of the selected recordings, or of those
-// that show a text.
+// List implements RecordingService. It returns one page of the recordings that the selector picks.
+// If the request has a search text, it returns only the recordings in which that text appears.
 func (s service) List(ctx context.Context, req *recordingv1.ListRecordingsRequest) (*recordingv1.ListRecordingsResponse, error) {
 	if err := s.requireAdmin(ctx); err != nil {
 		return nil, err
@@ -90,9 +91,10 @@ func searchRecording(ctx context.Context, v *verifiedRecording, description *rec
 		})
 	}
 
-	// Reading may show that the state is worse than the controllers claim. A Conflict means that
-	// the recording was altered. Any other failure of a recording that should be playable means
-	// that its chunks cannot be fetched.
+	// The state in description began as the controllers' claim, and reading may show that it is
+	// worse. A Conflict error means that the recording was altered. After any other error,
+	// checkPlayable tells the causes apart. If it finds nothing wrong, the recording's chunks could
+	// not be fetched. Otherwise the recording cannot be opened at all, and its state stays.
 	switch {
 	case fault.KindOf(err) == fault.Conflict:
 		description.State = stateAltered
@@ -104,7 +106,9 @@ func searchRecording(ctx context.Context, v *verifiedRecording, description *rec
 	switch {
 	case len(description.GetMatches()) > 0:
 		out.Recordings = append(out.Recordings, description)
-	// Without a match, the text may still be in a part that was not read, not recorded or left out.
+	// Finding no match proves nothing if the search did not see the whole session. That is so if
+	// reading failed, if chunks are missing, if the recording was cut short, or if a command was
+	// sent standard input that was not recorded (OmittedInput).
 	case err != nil || description.GetState() == stateMissing || description.GetState() == stateCut || description.GetOmittedInput() > 0:
 		out.Unsearched = append(out.Unsearched, description)
 	}
@@ -116,15 +120,18 @@ func (s service) resolveSelector(ctx context.Context, selector []string) (*recor
 	findReq := &recordingv1.FindRequest{}
 	var otherWords []string
 	for _, word := range selector {
-		// Each word is tried as a customer, as a host without an agent and as one machine, in that
-		// order. The remaining words select devices together.
+		// All three readings of a word are prepared first, and the switch takes the first that
+		// fits: "customer:LABEL", a host without an agent (such as a printer), or one machine. A
+		// failed lookup only means that the word is not of that kind. The words that fit none are
+		// passed to Devices.Select together after the loop.
 		label, isCustomer := strings.CutPrefix(word, "customer:")
 		host, _ := s.host.Devices.Host(word)
 		device, err := directory.Find(s.host.Machine.Shown(), word) // also finds revoked machines
 		switch {
 		case isCustomer && label != "":
 			code, err := s.host.Records.Customer(ctx, label)
-			// An unknown customer is accepted if recordings were made for them.
+			// A customer who is not found is still accepted if recordings were made for them. code
+			// is then empty, so the code is derived from the label. Any other error is returned.
 			if err != nil && (fault.KindOf(err) != fault.NotFound || !s.hasRecordings(ctx, identity.CustomerCode(label))) {
 				return nil, err
 			}

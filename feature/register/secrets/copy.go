@@ -47,20 +47,23 @@ var (
 // changed.
 type secret struct {
 	sealedSecret
-	// doc is the signed document. doc.Seen is the controllers' sequence number at the time of
-	// writing, and orders the versions. Its upper bits are the epoch, which changes with each
-	// restore.
+	// doc is the signed document. The controllers count the changes to documents in a sequence
+	// number. doc.Seen is the number that the author had seen when writing, so it orders the
+	// versions. Its upper bits are the epoch, which numbers the periods between restores.
 	doc *document.Version
 	// doubtful is true if this machine cannot confirm that the author was entitled to write this
 	// version. Its list of readers is then not trusted.
 	doubtful bool
 	// raw is the encoded StoredDocument.
 	raw []byte
-	// localName is the display name of a version that only this machine has. It is empty if the
-	// controllers list a secret under that name.
+	// localName is the name under which this version is shown, if the controllers list no secret
+	// under that name. It is the secret's own name, or that name with lostSuffix appended at least
+	// once. It is empty otherwise. The display name, which users see and look up, is localName if
+	// that is set, and else the secret's own name.
 	localName string
-	// lostVersionName is set if this version's author has unknowingly replaced a version that a
-	// restore had lost. It is the localName of the lost version.
+	// lostVersionName is the display name of another version of this secret, or empty. A restore
+	// lost that version, and somebody then replaced it without having seen it. For example, the
+	// secret "db" has "db.lost" here.
 	lostVersionName string
 	// isSinceRestore is true if the controllers list this version, and it was written after their
 	// last restore.
@@ -252,11 +255,14 @@ func (c *localCopy) applyAnswer(answer *fleetv1.ReadDocumentsResponse, restore a
 	wasRestored := restoredAt != c.file.GetRestored() || uint64(epoch) != c.file.GetEpoch()
 	stillListed := groupByName(listed)
 	for _, s := range c.listed {
-		// The answer includes every removal from its floor upwards. If a secret above the floor is
-		// missing without a removal, the controller was rolled back, and nobody has announced that.
+		// The controllers forget old removals. The floor is the sequence number from which they
+		// have forgotten none. So if s is at or above the floor and is no longer listed, either the
+		// answer has its removal, or the controller was rolled back without announcing it. In the
+		// first case, selectKept drops s below, because the removal supersedes it.
 		isLost := len(stillListed[s.name]) == 0 && answer.Floor != nil && s.doc.Seen >= answer.GetFloor()
-		// The listed version may have been made from an older backup, without knowledge of s.
-		// Another machine can hand such a version back.
+		// The listed version bypasses s if it was written after a restore and is based on a version
+		// older than s, so that it lacks the changes in s. Another machine can hand such a version
+		// back to the controllers.
 		isBypassed := slices.ContainsFunc(stillListed[s.name], func(successor secret) bool { return successor.bypasses(s) })
 		if wasRestored || isLost || isBypassed {
 			kept = append(kept, s)
@@ -267,8 +273,10 @@ func (c *localCopy) applyAnswer(answer *fleetv1.ReadDocumentsResponse, restore a
 		return err
 	}
 
-	// Drop the versions that the admin's signed details of the restore give up. Do so only once for
-	// each restore, since a controller could later pretend to have lost more.
+	// An admin's signed details of the restore can say that a version need not be kept: the admin
+	// has discarded it, or the secret was removed before the backup. Drop those versions. Do so
+	// only once for each restore, since a controller could later pretend to have lost more.
+	// c.file.Followed is the time of the last restore for which this was done.
 	if restore.Details != nil && c.file.GetFollowed() != restoredAt {
 		kept = slices.DeleteFunc(kept, func(s secret) bool { return isGivenUp(s, restore, len(stillListed[s.name]) > 0) })
 		c.file.Followed = restoredAt
@@ -303,13 +311,21 @@ func verifyList(versions [][]byte, log *trust.Log, verify func([]byte, *trust.Lo
 // setListed stores verified secrets in c.listed, and decides which of them are doubtful.
 //
 // It returns errBehind if a version is older than one that this machine has held, since the older
-// version could bring back a reader who was removed. Restores are the exception. A restore that an
-// admin has signed changes restoredAt, and lifts the rule. Any other restore changes only the
-// epoch. An older version is then left out, unless this machine still holds the newer one; in that
+// version could bring back a reader who was removed. "Has held" means that c.file.Newest records
+// the version's number, even if the version itself is gone. "Still holds" means that the version
+// itself, or a later one, is in c.listed or c.kept.
+//
+// Two kinds of restore are exceptions to that rule:
+//   - A restore that an admin has signed changes restoredAt. This machine then forgets which
+//     versions it has held, and accepts older ones.
+//   - Any other restore changes only the epoch. An older version is then stored as doubtful if this
+//     machine still holds the newer one, and is left out if it does not.
+//
 // case it is stored as doubtful.
 func (c *localCopy) setListed(listed []secret, restoredAt int64, epoch document.Epoch) error {
 	log := c.register.Host.Machine.Trust()
-	// newest maps a secret's name to the newest version that this machine has ever held.
+	// newest maps a secret's name to a record of the newest version that this machine has held. It
+	// starts empty after a restore that an admin has signed.
 	newest := map[string]*continuityv1.SecretCopy_Newest{}
 	if restoredAt == c.file.GetRestored() {
 		maps.Copy(newest, c.file.GetNewest())
@@ -333,7 +349,8 @@ func (c *localCopy) setListed(listed []secret, restoredAt int64, epoch document.
 		sameAuthor := bytes.Equal(previous.GetAuthor(), signer)
 		author, _ := log.Technician(signer)
 		switch {
-		// A restore has brought back an older version.
+		// A restore that no admin has signed has brought back an older version, and this machine
+		// still holds the newer one. newest keeps its record of the newer one.
 		case s.doc.Seen < previous.GetSeen() && document.EpochOf(previous.GetSeen()) < epoch:
 			s.doubtful = true
 			continue

@@ -26,7 +26,11 @@ type Follower struct {
 // Run runs the forwards until one of them ends, or until ctx ends, in which case it returns nil. If
 // the node restarts, Run resumes the forwards on the same ports.
 func (f Follower) Run(ctx context.Context, list []*warrenv1.Forward) error {
+	// started is nil until f.Started has succeeded. It keeps its value across reconnections, so
+	// f.Started is not called again.
 	var started []*warrenv1.Forward
+	// follow asks the node to run the forwards in list, and passes on their events until the stream
+	// ends. It is called again for each attempt to reconnect.
 	follow := func(ctx context.Context) error {
 		events, err := rpc.Open(f.Node.Run(ctx, &warrenv1.ForwardList{Forwards: list}))
 		if err != nil {
@@ -34,14 +38,15 @@ func (f Follower) Run(ctx context.Context, list []*warrenv1.Forward) error {
 		}
 		defer events.Close()
 
+		// hasReceived is true once this attempt has handled an event.
 		hasReceived := false
 		for ; events.Receive(); hasReceived = true {
 			if started != nil {
 				f.Event(events.Msg())
 				continue
 			}
-			// The first event has the forwards' IDs and ports, which a later call needs to resume
-			// them.
+			// The very first event has the forwards' IDs and ports. It replaces list, so that the
+			// next call of follow asks the node to resume the same forwards.
 			list = events.Msg().GetForwards()
 			if err := f.Started(list); err != nil {
 				return err
@@ -49,6 +54,8 @@ func (f Follower) Run(ctx context.Context, list []*warrenv1.Forward) error {
 			started = list
 		}
 
+		// A stream that ends without an error counts as the node having stopped. Only an attempt
+		// that has received an event warns, so failed reconnections do not repeat the warning.
 		err = cmp.Or(events.Err(), error(errStopped))
 		if hasReceived && ctx.Err() == nil && client.Interrupted(err) {
 			f.Event(&warrenv1.ForwardEvent{Warning: errStopped.Error() + "; waiting for it to start again"})
@@ -56,6 +63,8 @@ func (f Follower) Run(ctx context.Context, list []*warrenv1.Forward) error {
 		return err
 	}
 
+	// Reconnect only if the forwards have started once; an earlier failure is returned. The timeout
+	// of 0 means that Reconnect retries without a time limit.
 	err := follow(ctx)
 	if started != nil && client.Interrupted(err) {
 		err = client.Reconnect(ctx, 0, follow)

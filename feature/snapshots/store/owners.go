@@ -16,6 +16,7 @@ func (s *Stores) ListOwners(ctx context.Context, statement *warrenv1.Statement) 
 	if err != nil {
 		return nil, err
 	}
+	// The argument false is mayCreate: a missing repository is an error, and is not created.
 	password, err := req.repo.openPassword(ctx, false)
 	if err != nil {
 		return nil, err
@@ -23,7 +24,9 @@ func (s *Stores) ListOwners(ctx context.Context, statement *warrenv1.Statement) 
 
 	owners := &snapshotv1.Owners{Users: map[uint32]bool{}, Groups: map[uint32]bool{}}
 	return owners, req.repo.withRestic(ctx, password, s.resticSlots, func(r restic.Repository) error {
-		// Only a run's first snapshot can have files. The others are dumps.
+		// A run is one backup by one plan. It has a restic snapshot of the plan's paths, if any,
+		// and one of each dump. A dump is saved from a stream, not from files with owners. Only the
+		// first snapshot can have files, so there are no owners to list if that one is a dump.
 		snapshot, err := r.Describe(ctx, req.run.GetSnapshots()[0].GetId())
 		if err != nil || snapshot.IsDump() {
 			return err
@@ -31,6 +34,8 @@ func (s *Stores) ListOwners(ctx context.Context, statement *warrenv1.Statement) 
 		err = r.ListOwners(ctx, snapshot.ID, req.GetPaths(), func(path string, uid, gid uint32) {
 			owners.Users[uid] = true
 			owners.Groups[gid] = true
+			// HasPasswd records that /etc/passwd is among the files. The caller uses it to warn
+			// that overwriting that file can change the owners of files that are not restored.
 			owners.HasPasswd = owners.GetHasPasswd() || path == "/etc/passwd"
 		})
 		if err != nil {
