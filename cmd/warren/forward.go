@@ -130,6 +130,7 @@ func (a *app) printStarted(list []*warrenv1.Forward) error {
 		lines = append(lines, line)
 	}
 	if a.json {
+		// JSON of forward, socks: The list is printed once all ports are listening.
 		return a.printJSON(forwardsJSON(list))
 	}
 	return writeLines(a.out, lines)

@@ -13,16 +13,21 @@ import (
 )
 
 type forwardJSON struct {
-	ID          string `json:"id"`
-	Device      string `json:"device"`
-	Kind        string `json:"kind"`
-	Protocol    string `json:"protocol"`
-	Listen      string `json:"listen"`
-	Port        uint32 `json:"port"`
-	Target      string `json:"target"`
-	Lifetime    string `json:"lifetime"`
-	State       string `json:"state"`
-	Since       string `json:"since"`
+	ID     string `json:"id"`
+	Device string `json:"device"`
+	// Kind is `local`, `remote` or `socks`.
+	Kind     string `json:"kind"`
+	Protocol string `json:"protocol"`
+	Listen   string `json:"listen"`
+	Port     uint32 `json:"port"`
+	Target   string `json:"target"`
+	// Lifetime is `command`, `kept`, or `page` for a forward that the console or `gateway web` has opened,
+	// which ends after 30 minutes without a connection.
+	Lifetime string `json:"lifetime"`
+	// State is `active` or `waiting`.
+	State string `json:"state"`
+	Since string `json:"since"`
+	// Error says why the forward is waiting, or why its latest connection failed.
 	Error       string `json:"error"`
 	Session     string `json:"session"`
 	Connections uint32 `json:"connections"`
@@ -65,6 +70,7 @@ that are waiting for their device or their port.`,
 			case err != nil:
 				return err
 			case a.json:
+				// JSON of forwards.
 				return a.printJSON(forwardsJSON(r.GetForwards()))
 			case len(r.GetForwards()) == 0:
 				a.say("There are no forwards. To start one: %s forward DEVICE 8080:localhost:80", a.self())
@@ -101,6 +107,7 @@ func newForwardsRemove(a *app) *cobra.Command {
 				return err
 			}
 			if a.json {
+				// JSON of forwards remove: `state` is `ended`.
 				return a.printJSON(map[string]string{"id": f.GetId(), "state": "ended"})
 			}
 			a.say("Removed forward %s (%s).", short(f.GetId()), forwards.Describe(f))

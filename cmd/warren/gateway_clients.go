@@ -16,18 +16,28 @@ import (
 )
 
 type clientJSON struct {
-	ID            string   `json:"id"`
-	Name          string   `json:"name"`
-	Gateway       string   `json:"gateway"`
-	Address       string   `json:"address"`
-	Addresses     []string `json:"addresses"`
-	Owner         string   `json:"owner"`
-	Tags          []string `json:"tags"`
-	Expires       string   `json:"expires"`
-	State         string   `json:"state"`
-	LastHandshake string   `json:"last_handshake"`
-	RxBytes       uint64   `json:"rx_bytes"`
-	TxBytes       uint64   `json:"tx_bytes"`
+	ID        string   `json:"id"`
+	Name      string   `json:"name"`
+	Gateway   string   `json:"gateway"`
+	Address   string   `json:"address"`
+	Addresses []string `json:"addresses"`
+	Owner     string   `json:"owner"`
+	Tags      []string `json:"tags"`
+	// Expires is empty for a client that does not expire.
+	Expires string `json:"expires"`
+	// State is one of these:
+	// - `connected`: the gateway has heard from the client within 80 seconds.
+	// - `idle`: it has heard from it earlier.
+	// - `never`: it has not heard from it since the gateway started.
+	// - `expired`: the client is past its expiry.
+	// - `unknown`: the gateway does not answer.
+	State string `json:"state"`
+	// LastHandshake, `rx_bytes` and `tx_bytes` are filled in only on technicians' machines and on the
+	// gateway.
+	LastHandshake string `json:"last_handshake"`
+	// RxBytes counts what came from the client.
+	RxBytes uint64 `json:"rx_bytes"`
+	TxBytes uint64 `json:"tx_bytes"`
 }
 
 func clientOf(c *gatewayv1.Client) clientJSON {
@@ -81,6 +91,7 @@ func (a *app) printClients(clients []*gatewayv1.Client) error {
 	}
 	switch {
 	case a.json:
+		// JSON of gateway clients, gateway clients list: Revoked clients are left out.
 		return a.printJSON(out)
 	case len(rows) == 0:
 		a.say("No clients. To add one: %s gateway clients add NAME", a.self())
@@ -109,6 +120,7 @@ the configuration that it has. For its name, tags and owner, use warren device s
 				return err
 			}
 			if a.json {
+				// JSON of gateway clients set.
 				return a.printJSON(clientOf(r.GetClient()))
 			}
 			a.say("%s %s.", r.GetClient().GetName(), expiryWords(r.GetClient()))

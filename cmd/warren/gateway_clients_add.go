@@ -17,11 +17,14 @@ import (
 
 type addedClientJSON struct {
 	clientJSON
-	Config         string   `json:"config"`
-	QRPNG          []byte   `json:"qr_png"`
-	Endpoint       string   `json:"endpoint"`
-	Warnings       []string `json:"warnings"`
-	SuggestedGrant string   `json:"suggested_grant"`
+	// Config is the text of the client's wg-quick configuration.
+	Config string `json:"config"`
+	// QRPNG is that text as a QR code, in a PNG image.
+	QRPNG    []byte   `json:"qr_png"`
+	Endpoint string   `json:"endpoint"`
+	Warnings []string `json:"warnings"`
+	// SuggestedGrant is a line for the policy, if no grant lets the client reach anything.
+	SuggestedGrant string `json:"suggested_grant"`
 }
 
 // clientOutput is where a new client's configuration goes.
@@ -116,6 +119,7 @@ func (o clientOutput) write(r *gatewayv1.AddClientResponse) (err error) {
 func (a *app) printAddedClient(r *gatewayv1.AddClientResponse, to clientOutput) error {
 	c := r.GetClient()
 	if a.json {
+		// JSON of gateway clients add: No QR code is drawn.
 		return a.printJSON(addedClientJSON{clientOf(c), r.GetConfig(), r.GetQrPng(), r.GetEndpoint(), nonNil(r.GetWarnings()), r.GetSuggestedGrant()})
 	}
 	if to.text == "" {

@@ -12,15 +12,18 @@ import (
 	"warren/node/client"
 )
 
-// siteEditJSON is what every command prints that changes a site.
+// siteEditJSON is what every command prints that changes a site. Behind is kept for programs that read it.
 type siteEditJSON struct {
-	Site           string   `json:"site"`
-	Label          string   `json:"label"`
-	DryRun         bool     `json:"dry_run"`
-	Changed        bool     `json:"changed"`
-	Access         []string `json:"access"`
-	SuggestedGrant string   `json:"suggested_grant"`
-	Behind         []string `json:"behind"` // always empty, and kept for programs that read it
+	Site    string `json:"site"`
+	Label   string `json:"label"`
+	DryRun  bool   `json:"dry_run"`
+	Changed bool   `json:"changed"`
+	// Access says in sentences who gains or loses what.
+	Access []string `json:"access"`
+	// SuggestedGrant is a line for the policy, if no grant names what you added.
+	SuggestedGrant string `json:"suggested_grant"`
+	// Behind is always empty.
+	Behind []string `json:"behind"`
 }
 
 func siteEditOf(req *gatewayv1.EditSiteRequest, r *gatewayv1.EditSiteResponse) siteEditJSON {
@@ -123,6 +126,7 @@ func (a *app) askAndEdit(ctx context.Context, c *client.Local, req *gatewayv1.Ed
 		return err
 	}
 	if a.json {
+		// JSON of gateway sites rename, gateway routes remove, gateway hosts remove, gateway exit disable.
 		return a.printJSON(siteEditOf(req, r))
 	}
 	a.sayOutcome(req, r, done)

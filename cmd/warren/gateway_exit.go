@@ -16,8 +16,10 @@ type exitChoiceJSON struct {
 	Name     string   `json:"name"`
 	Tags     []string `json:"tags"`
 	Gateways []string `json:"gateways"`
-	Used     bool     `json:"used"`
-	Refusal  string   `json:"refusal"`
+	// Used means that this machine uses the exit.
+	Used bool `json:"used"`
+	// Refusal says why this machine cannot use the exit, and is empty if it can.
+	Refusal string `json:"refusal"`
 }
 
 func exitChoiceOf(e *gatewayv1.ExitChoice) exitChoiceJSON {
@@ -47,6 +49,7 @@ func (a *app) listExits(ctx context.Context, c *client.Local, _ []string) error 
 	case err != nil:
 		return err
 	case a.json:
+		// JSON of gateway exit, gateway exit list.
 		return a.printJSON(exits)
 	case len(exits) == 0:
 		a.say("No exits yet. Enable one with: warren gateway exit enable --site SITE")
@@ -77,6 +80,7 @@ can enable an exit.`,
 		}
 		signed := r.GetSite().GetExit()
 		if a.json {
+			// JSON of gateway exit enable.
 			return a.printJSON(struct {
 				Name string   `json:"name"`
 				Tags []string `json:"tags"`
@@ -149,6 +153,8 @@ func (a *app) useExit(ctx context.Context, c *client.Local, site string) error {
 	case err != nil:
 		return err
 	case a.json:
+		// JSON of gateway exit use, gateway exit off: After `off`, the keys other than `changed` are empty or
+		// false.
 		return a.printJSON(struct {
 			exitChoiceJSON
 			Changed bool `json:"changed"`

@@ -28,6 +28,7 @@ file instead: there, use ssh-keygen -R.`,
 			case err != nil:
 				return err
 			case a.json:
+				// JSON of gateway forget-key: `fingerprint` is empty if there was no key.
 				return a.printJSON(map[string]string{"host": r.GetHost(), "fingerprint": r.GetFingerprint()})
 			case r.GetFingerprint() == "":
 				a.say("The console has no key for %s. To make ssh forget one: ssh-keygen -R %s", r.GetHost(), host.GetDnsName())

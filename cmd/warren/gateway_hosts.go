@@ -14,8 +14,10 @@ import (
 )
 
 type hostJSON struct {
-	Name    string   `json:"name"`
-	Address string   `json:"address"`
+	Name string `json:"name"`
+	// Address is the host's address in its LAN.
+	Address string `json:"address"`
+	// Virtual is the host's virtual address, and is empty if no route holds `address`.
 	Virtual string   `json:"virtual"`
 	DNSName string   `json:"dns_name"`
 	Tags    []string `json:"tags"`
@@ -23,7 +25,8 @@ type hostJSON struct {
 	SSHPort uint32   `json:"ssh_port"`
 	WebPort uint32   `json:"web_port"`
 	VNCPort uint32   `json:"vnc_port"`
-	Verbs   []string `json:"verbs"`
+	// Verbs are those that you may use on the host, such as `forward`.
+	Verbs []string `json:"verbs"`
 }
 
 func hostOf(h *gatewayv1.Host) hostJSON {
@@ -91,6 +94,7 @@ func hostCalled(site *gatewayv1.Site, name string) hostJSON {
 func (a *app) printAdopted(req *gatewayv1.EditSiteRequest, r *gatewayv1.EditSiteResponse, before []*gatewayv1.Site) error {
 	host := hostCalled(r.GetSite(), req.GetAdopt().GetName())
 	if a.json {
+		// JSON of gateway adopt.
 		return a.printJSON(struct {
 			hostJSON
 			siteEditJSON
@@ -138,6 +142,7 @@ func (a *app) printHosts(sites []*gatewayv1.Site) error {
 	}
 	switch {
 	case a.json:
+		// JSON of gateway hosts, gateway hosts list.
 		return a.printJSON(out)
 	case len(rows) == 0:
 		a.say("No hosts yet. Add one with: warren gateway adopt NAME ADDRESS")

@@ -15,14 +15,18 @@ import (
 )
 
 type routeJSON struct {
-	Prefix     string   `json:"prefix"`
-	Virtual    string   `json:"virtual"`
-	Name       string   `json:"name"`
-	Tags       []string `json:"tags"`
-	Probes     []string `json:"probes"`
+	// Prefix is the LAN's own prefix, and `virtual` the one that is unique in the mesh.
+	Prefix  string   `json:"prefix"`
+	Virtual string   `json:"virtual"`
+	Name    string   `json:"name"`
+	Tags    []string `json:"tags"`
+	Probes  []string `json:"probes"`
+	// SharedWith names the other sites whose LANs overlap this one.
 	SharedWith []string `json:"shared_with"`
-	ServedBy   string   `json:"served_by"`
-	Granted    bool     `json:"granted"`
+	// ServedBy names the gateway that serves the route, and is empty if none does.
+	ServedBy string `json:"served_by"`
+	// Granted is true if a grant names the route.
+	Granted bool `json:"granted"`
 }
 
 func routeOf(r *gatewayv1.Route) routeJSON {
@@ -61,6 +65,7 @@ func (a *app) printRoutes(sites []*gatewayv1.Site) error {
 	}
 	switch {
 	case a.json:
+		// JSON of gateway routes, gateway routes list.
 		return a.printJSON(out)
 	case len(rows) == 0:
 		a.say("No routes yet. Add one with: warren gateway routes add CIDR --site SITE")
@@ -123,9 +128,12 @@ func (a *app) printAddedRoutes(req *gatewayv1.EditSiteRequest, r *gatewayv1.Edit
 		return routeOf(routes[p.String()])
 	})
 	if a.json {
+		// JSON of gateway routes add: The keys from `prefix` to `granted` are those of the first route.
+		// `served_by` is always empty here.
 		return a.printJSON(struct {
 			routeJSON
 			siteEditJSON
+			// Routes has all routes that were added.
 			Routes []routeJSON `json:"routes"`
 		}{added[0], siteEditOf(req, r), added})
 	}

@@ -20,19 +20,24 @@ type siteJSON struct {
 	Gateways []gatewayJSON `json:"gateways"`
 	Routes   []routeJSON   `json:"routes"`
 	Hosts    []hostJSON    `json:"hosts"`
-	Exit     *siteExitJSON `json:"exit"`
+	// Exit is null for a site without an exit.
+	Exit *siteExitJSON `json:"exit"`
 }
 
 type gatewayJSON struct {
-	ID            string        `json:"id"`
-	Name          string        `json:"name"`
-	State         string        `json:"state"`
-	Serving       bool          `json:"serving"`
-	Mode          string        `json:"mode"`
-	PublicAddress string        `json:"public_address"`
-	Path          string        `json:"path"`
-	RTT           float64       `json:"rtt_ms"`
-	Troubles      []troubleJSON `json:"troubles"`
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// State is `ready`, `no-lan`, `offline`, `no-access`, `expired` or `unknown`.
+	State   string `json:"state"`
+	Serving bool   `json:"serving"`
+	// Mode is `kernel` or `userspace`, and is empty if the gateway has not answered.
+	Mode          string `json:"mode"`
+	PublicAddress string `json:"public_address"`
+	// Path is the kind of path to the gateway, as [peers](#peers) has it in `path.kind`. It is empty on the
+	// gateway itself, and if the gateway has not answered.
+	Path     string        `json:"path"`
+	RTT      float64       `json:"rtt_ms"`
+	Troubles []troubleJSON `json:"troubles"`
 }
 
 type troubleJSON struct {
@@ -105,6 +110,7 @@ and hosts. The command asks the gateways, and works without a controller.`,
 			case err != nil:
 				return err
 			case a.json:
+				// JSON of gateway sites: It is a list also for one site.
 				return a.printJSON(mapped(sites, siteOf))
 			case len(sites) == 0:
 				a.say("No sites yet. Start with: warren device set DEVICE --gateway --site SITE")

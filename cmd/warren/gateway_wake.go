@@ -14,10 +14,12 @@ import (
 )
 
 type wakeJSON struct {
-	Host     string   `json:"host"`
-	MAC      string   `json:"mac"`
+	Host string `json:"host"`
+	MAC  string `json:"mac"`
+	// Gateways lists those that have sent a packet.
 	Gateways []string `json:"gateways"`
-	Answered bool     `json:"answered"`
+	// Answered is false unless you waited for the host.
+	Answered bool `json:"answered"`
 }
 
 func newGatewayWake(a *app) *cobra.Command {
@@ -60,6 +62,7 @@ with. Any verb that the policy grants you on the host lets you wake it.`,
 			out.Answered = true
 		}
 		if a.json {
+			// JSON of gateway wake.
 			return a.printJSON(out)
 		}
 		return nil

@@ -44,6 +44,7 @@ connection. The policy has to grant you forward on the host.`,
 			url = "https://" + listen + "/"
 		}
 		if a.json {
+			// JSON of gateway web: `forward` is the ID for `forwards remove`. No browser opens.
 			return a.printJSON(map[string]string{"host": host.GetHost(), "url": url, "forward": f.GetId()})
 		}
 		if _, err := fmt.Fprintln(a.out, url); err != nil || noOpen || !hasDisplay() {

@@ -62,6 +62,7 @@ Next: start the node with warren up, then add machines with warren invite.`,
 				return err
 			}
 			if a.json {
+				// JSON of init.
 				return a.printJSON(created)
 			}
 			a.say("You are the only admin. Add a second one in case you lose your key: %s invite --role technician --admin", a.self())

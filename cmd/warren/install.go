@@ -16,11 +16,13 @@ import (
 )
 
 type installJSON struct {
+	// Unit is the file that defines the service. On Windows it is the service's registry key.
 	Unit    string `json:"unit"`
 	Changed bool   `json:"changed"`
 	Started bool   `json:"started"`
 	DryRun  bool   `json:"dry_run"`
-	Text    string `json:"text"`
+	// Text is the definition of the service, such as a systemd unit.
+	Text string `json:"text"`
 }
 
 func newInstall(a *app) *cobra.Command {
@@ -61,6 +63,7 @@ works without a network: the service then joins by itself later.`,
 			out := installJSON{Unit: service.Place, DryRun: dry, Text: service.Definition(program, d)}
 			if dry {
 				if a.json {
+					// JSON of install.
 					return a.printJSON(out)
 				}
 				_, err := fmt.Fprint(a.out, out.Text)
@@ -90,6 +93,7 @@ works without a network: the service then joins by itself later.`,
 			}
 			out.Started = service.Active(cmd.Context())
 			if a.json {
+				// JSON of install.
 				return a.printJSON(out)
 			}
 			a.installed(d, out, now)
@@ -181,7 +185,9 @@ func newUninstall(a *app) *cobra.Command {
 				}
 			}
 			if a.json {
+				// JSON of uninstall.
 				return a.printJSON(struct {
+					// Unit is the file that defines the service. On Windows it is the service's registry key.
 					Unit   string `json:"unit"`
 					DryRun bool   `json:"dry_run"`
 				}{service.Place, dry})

@@ -19,12 +19,14 @@ import (
 )
 
 type inviteJSON struct {
-	ID      string `json:"id"`
-	Link    string `json:"link"`
+	ID   string `json:"id"`
+	Link string `json:"link"`
+	// Expires is empty for an installer link.
 	Expires string `json:"expires"`
-	// Grants lists the grants that were added to the policy for the invite's services.
+	// Grants lists what was added to the policy for the services of a private machine.
 	Grants []string `json:"grants,omitempty"`
-	// Install is there for managed devices and gateways.
+	// Install has the [install lines](members.md#install-lines) for managed devices and gateways. It is
+	// missing while nothing is published, or after a warning that says why.
 	Install *installLinesJSON `json:"install,omitzero"`
 }
 
@@ -94,6 +96,7 @@ until you let it in with warren approve.`,
 		}
 		lines := a.installLines(ctx, c, req, r.GetLink())
 		if a.json {
+			// JSON of invite.
 			return a.printJSON(inviteJSON{ID: r.GetId(), Link: r.GetLink(), Expires: stamp(seconds(r.GetExpires())), Grants: r.GetGrants(), Install: lines})
 		}
 		if _, err := fmt.Fprintln(a.out, r.GetLink()); err != nil {
@@ -176,7 +179,8 @@ func (a *app) inviteQR(link string) error {
 }
 
 type inviteInfoJSON struct {
-	ID        string   `json:"id"`
+	ID string `json:"id"`
+	// State is `open`, `used`, `expired` or `revoked`. An open invite whose inviter was removed is `revoked`.
 	State     string   `json:"state"`
 	Role      string   `json:"role"`
 	Admin     bool     `json:"admin"`
@@ -185,13 +189,19 @@ type inviteInfoJSON struct {
 	Site      string   `json:"site"`
 	Customer  string   `json:"customer"`
 	Ownership string   `json:"ownership"`
-	Uses      uint32   `json:"uses"`
-	Used      uint32   `json:"used"`
-	Expires   string   `json:"expires"`
-	Approval  bool     `json:"approval"`
-	Lasting   bool     `json:"lasting,omitempty"`
-	Support   string   `json:"support,omitempty"`
-	Services  []string `json:"services,omitempty"`
+	// Uses is how many machines may use the link, and 0 for an installer link.
+	Uses uint32 `json:"uses"`
+	Used uint32 `json:"used"`
+	// Expires is empty for an installer link.
+	Expires string `json:"expires"`
+	// Approval means that its machines need approval.
+	Approval bool `json:"approval"`
+	// Lasting marks an [installer link](members.md#installer-links).
+	Lasting bool `json:"lasting,omitempty"`
+	// Support is the [level of support](byod.md#levels-of-support) of a private machine.
+	Support string `json:"support,omitempty"`
+	// Services are those that a private machine may reach.
+	Services []string `json:"services,omitempty"`
 
 	ServiceAccount bool `json:"service_account,omitempty"`
 }
@@ -270,6 +280,7 @@ func newInvites(a *app) *cobra.Command {
 				rows = append(rows, row)
 			}
 			if a.json {
+				// JSON of invites.
 				return a.printJSON(out)
 			}
 			if len(rows) == 0 {

@@ -11,7 +11,9 @@ import (
 
 type installLinesJSON struct {
 	Version string `json:"version"`
-	Linux   string `json:"linux"`
+	// Linux is empty where no package for Linux is published.
+	Linux string `json:"linux"`
+	// Windows is empty where no package for Windows is published, and for a gateway.
 	Windows string `json:"windows"`
 }
 

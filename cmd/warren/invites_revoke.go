@@ -20,6 +20,16 @@ func (a *app) sayLongLink(id string) {
 	a.say("If it leaks: %s invites revoke %s --machines --keep-confirmed", a.self(), id)
 }
 
+type revokedInviteJSON struct {
+	ID string `json:"id"`
+	// State is `revoked`. With `--dry-run` it is the state that the invite has in [invites](#invites).
+	State string `json:"state"`
+	// Revoked and `dry_run` are there exactly if you give `--machines`. The list has the machines of the
+	// invite that are revoked with it.
+	Revoked []endedItemJSON `json:"revoked,omitzero"`
+	DryRun  *bool           `json:"dry_run,omitempty"`
+}
+
 // inviteRevocation is one call of invites revoke.
 type inviteRevocation struct {
 	*app
@@ -59,15 +69,17 @@ func (r *inviteRevocation) run(ctx context.Context, c *client.Local, args []stri
 	if err != nil {
 		return err
 	}
-	out := map[string]any{"id": id, "state": state}
+	out := revokedInviteJSON{ID: id, State: state}
 	if r.machines {
 		revoked, err := r.revokeMachines(ctx, c, id)
 		if err != nil {
 			return err
 		}
-		out["revoked"], out["dry_run"] = endedItemsJSON(revoked), r.dry
+		out.Revoked = endedItemsJSON(revoked)
+		out.DryRun = new(r.dry)
 	}
 	if r.json {
+		// JSON of invites revoke.
 		return r.printJSON(out)
 	}
 	return nil

@@ -200,6 +200,7 @@ cancel it, and warren job again brings it back.`,
 // printChanged prints a job as JSON, or else says a line.
 func (a *app) printChanged(j *jobv1.Job, format string, args ...any) error {
 	if a.json {
+		// JSON of job again, job approve, job cancel.
 		return a.printJSON(jobOf(j))
 	}
 	a.say(format, args...)

@@ -53,6 +53,7 @@ listed for each of them, and counts all its machines.`,
 			}
 			a.warnIf(r.GetWarning())
 			if a.json {
+				// JSON of job list: The newest job comes first.
 				return a.printJSON(nonNil(mapped(r.GetJobs(), jobOf)))
 			}
 			switch {
@@ -113,16 +114,21 @@ func countsWithUnreported(j *jobv1.Job) string {
 
 type jobResultsJSON struct {
 	jobJSON
-	Results  []runResultJSON `json:"results"`
-	PastRuns []pastRunJSON   `json:"past_runs,omitempty"`
+	// Results may also have machines that are `queued`, `scheduled` or `running`. After `job again --failed`,
+	// it includes the machines that were left out.
+	Results []runResultJSON `json:"results"`
+	// PastRuns has up to 100 earlier runs, newest first. Only `job show` without a device has it.
+	PastRuns []pastRunJSON `json:"past_runs,omitempty"`
 }
 
 type pastRunJSON struct {
-	Version uint32            `json:"version"`
-	Run     uint64            `json:"run"`
-	Ended   string            `json:"ended"`
-	Counts  map[string]uint32 `json:"counts"`
-	NotDone []string          `json:"not_done"`
+	Version uint32 `json:"version"`
+	Run     uint64 `json:"run"`
+	Ended   string `json:"ended"`
+	// Counts has the number of machines in each state.
+	Counts map[string]uint32 `json:"counts"`
+	// NotDone names up to five of the machines on which the run is not done.
+	NotDone []string `json:"not_done"`
 }
 
 func jobResultsOf(r *jobv1.GetJobResponse) jobResultsJSON {
@@ -212,6 +218,8 @@ func (a *app) printJob(r *jobv1.GetJobResponse, history bool) error {
 	j := r.GetJob()
 	a.warnIf(r.GetWarning())
 	if a.json {
+		// JSON of job show: Failures come first in `results`. With a device, it has the runs
+		// on that machine, newest first.
 		return a.printJSON(jobResultsOf(r))
 	}
 	state := jobStateWord(j.GetState())
@@ -403,6 +411,8 @@ that machine as the job's user.`,
 			results := r.GetResults()
 			a.warnIf(r.GetWarning())
 			if a.json {
+				// JSON of job logs: Failures come first in `results`. With a device, it has the runs
+				// on that machine, newest first.
 				return a.printJSON(jobResultsOf(r))
 			}
 			if !slices.ContainsFunc(results, func(one *jobv1.Result) bool { return one.GetStdoutSize()+one.GetStderrSize() > 0 }) {

@@ -21,12 +21,17 @@ import (
 )
 
 type joinJSON struct {
-	ID     string `json:"id"`
+	ID string `json:"id"`
+	// Name differs from the one that you asked for if that is [still reserved](troubleshooting.md#joining).
 	Name   string `json:"name"`
 	Role   string `json:"role"`
 	Mesh   string `json:"mesh"`
 	MeshID string `json:"mesh_id"`
-	State  string `json:"state"` // "joined", "pending" or "offline"
+	// State is `joined` or `pending`, or with `--unattended` also `offline`. In that state the link is [kept
+	// for later](members.md#installing-offline), `id` is still empty, and `mesh` is the beginning of the
+	// mesh's ID.
+	State string `json:"state"`
+	// Phrase has the six words for the approval, and is empty if the machine did not have to wait for one.
 	Phrase string `json:"phrase"`
 }
 
@@ -178,6 +183,7 @@ func (a *app) joinedBefore(h statedir.Files, o joinOptions) error {
 		return err
 	}
 	if a.json && !o.installing {
+		// JSON of join.
 		return a.printJSON(joinJSON{ID: key.ID().String(), Name: m.Name, Role: m.Role, Mesh: m.MeshName, MeshID: m.Mesh, State: "joined"})
 	}
 	a.say("This machine is in mesh %s already. The link was not used.", printable(m.MeshName))
@@ -361,6 +367,7 @@ func (a *app) wait(ctx context.Context, h statedir.Files, m statedir.Member, o j
 		return nil
 	}
 	if a.json {
+		// JSON of join.
 		return a.printJSON(out)
 	}
 	next := a.self() + strings.TrimPrefix(h.Dir().StartCommand(), "warren")

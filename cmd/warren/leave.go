@@ -21,13 +21,15 @@ import (
 )
 
 type leftJSON struct {
-	Mesh   string `json:"mesh"`
+	Mesh string `json:"mesh"`
+	// State is the state folder.
 	State  string `json:"state"`
 	DryRun bool   `json:"dry_run"`
-	// Name and ID are of the machine that left; with Local the mesh was not told.
-	Name  string `json:"name"`
-	ID    string `json:"id"`
-	Local bool   `json:"local"`
+	// Name and `id` are those of the machine that has left.
+	Name string `json:"name"`
+	ID   string `json:"id"`
+	// Local means that only the keys here were deleted, and the mesh was not told.
+	Local bool `json:"local"`
 }
 
 func newLeave(a *app) *cobra.Command {
@@ -85,6 +87,7 @@ and leaves the original in the mesh. Without it, both are removed.`,
 			}
 			switch {
 			case a.json:
+				// JSON of leave.
 				return a.printJSON(out)
 			case dry && local:
 				a.say("Would delete the keys in %s; %s would stay in the mesh.", d, who)

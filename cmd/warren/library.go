@@ -69,20 +69,27 @@ func scriptOrigin(s *jobv1.LibraryScript) string {
 }
 
 type scriptJSON struct {
-	Name        string                `json:"name"`
-	Version     uint64                `json:"version"`
-	Author      string                `json:"author"`
-	Saved       string                `json:"saved"`
-	Starter     bool                  `json:"starter"`
-	Removed     bool                  `json:"removed"`
-	Extension   string                `json:"extension"`
+	Name    string `json:"name"`
+	Version uint64 `json:"version"`
+	Author  string `json:"author"`
+	Saved   string `json:"saved"`
+	// Starter marks a [starter script](scripts.md#starter-scripts), which has version 0 and no author.
+	Starter bool `json:"starter"`
+	Removed bool `json:"removed"`
+	// Extension includes the dot, as in `.sh`.
+	Extension string `json:"extension"`
+	// System is `linux` or `windows`. It is empty for a script that is for both, and where it is unknown.
 	System      string                `json:"system"`
 	Description string                `json:"description"`
 	User        string                `json:"user"`
 	Parameters  []scriptParameterJSON `json:"parameters"`
-	Tests       []string              `json:"tests"`
-	Problem     string                `json:"problem"`
-	Customer    string                `json:"customer"`
+	// Tests has the names of the script's tests.
+	Tests []string `json:"tests"`
+	// Problem says why this version cannot be run, and is empty if it can.
+	Problem string `json:"problem"`
+	// Customer is the code of [the customer that the script belongs to](scripts.md#scripts-of-one-customer),
+	// `*` for a shared script, or empty.
+	Customer string `json:"customer"`
 }
 
 type scriptParameterJSON struct {
@@ -111,6 +118,7 @@ func (a *app) printScripts(r *jobv1.ListScriptsResponse, author string) error {
 		a.say("warning: %s", printable(r.GetWarning()))
 	}
 	if a.json {
+		// JSON of script list, script history.
 		return a.printJSON(mapped(r.GetScripts(), scriptOf))
 	}
 	return writeLines(a.out, scriptTable(r.GetScripts(), author, columns(a.out)))
@@ -191,6 +199,7 @@ func newScriptShow(a *app) *cobra.Command {
 				return err
 			}
 			if a.json {
+				// JSON of script show.
 				return a.printJSON(struct {
 					scriptJSON
 					Text string `json:"text"`

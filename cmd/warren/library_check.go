@@ -23,8 +23,10 @@ const keptOfTest = 1 << 20
 type scriptTestJSON struct {
 	Name   string `json:"name"`
 	Passed bool   `json:"passed"`
+	// Reason says why the test has failed.
 	Reason string `json:"reason"`
 	Job    string `json:"job"`
+	// Exit is null where the script did not end by itself.
 	Exit   *int32 `json:"exit"`
 	Stdout string `json:"stdout"`
 	Stderr string `json:"stderr"`
@@ -155,6 +157,7 @@ func (a *app) runTests(ctx context.Context, c *client.Local, s *jobv1.LibraryScr
 		}
 	}
 	if a.json {
+		// JSON of script test.
 		err = a.printJSON(results)
 	} else {
 		a.say("%d passed, %d failed.", passed, len(results)-passed)

@@ -37,8 +37,10 @@ func (a *app) putScript(ctx context.Context, c *client.Local, req *jobv1.PutScri
 	a.warnOfScript(s)
 	switch {
 	case a.json:
+		// JSON of script add, script edit, script set.
 		return a.printJSON(struct {
 			scriptJSON
+			// Outcome is `added`, `changed` or `unchanged`.
 			Outcome string `json:"outcome"`
 			DryRun  bool   `json:"dry_run"`
 		}{scriptOf(s), r.GetOutcome(), req.GetDryRun()})
@@ -177,6 +179,7 @@ func newScriptRemove(a *app) *cobra.Command {
 				}
 				return fmt.Sprintf("%s's script %s with all its versions", s.GetAuthor(), s.GetName()), err
 			}, func() any {
+				// JSON of script remove.
 				return struct {
 					scriptJSON
 					DryRun bool `json:"dry_run"`

@@ -20,11 +20,13 @@ import (
 const importSkipped, importFailed = "skipped", "failed"
 
 type importedJSON struct {
-	File    string `json:"file"`
-	Name    string `json:"name"`
+	File string `json:"file"`
+	Name string `json:"name"`
+	// Outcome is `added`, `changed`, `unchanged`, `skipped` or `failed`.
 	Outcome string `json:"outcome"`
 	Version uint64 `json:"version"`
-	Reason  string `json:"reason"`
+	// Reason says why the file was skipped or has failed.
+	Reason string `json:"reason"`
 }
 
 func newScriptImport(a *app) *cobra.Command {
@@ -119,6 +121,7 @@ func (a *app) printImport(report []importedJSON, dry bool) (err error) {
 	}
 	switch {
 	case a.json:
+		// JSON of script import.
 		err = a.printJSON(struct {
 			DryRun bool           `json:"dry_run"`
 			Files  []importedJSON `json:"files"`

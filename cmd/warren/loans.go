@@ -16,7 +16,10 @@ import (
 
 type loanJSON struct {
 	rowJSON
-	Eligible      string `json:"eligible,omitempty"`
+	// Eligible says whether the rules give the person a laptop: `yes`, `no` or `unknown`. Only a request has
+	// it.
+	Eligible string `json:"eligible,omitempty"`
+	// HasLaptop is `yes`, `no`, `unknown` or `reserved`. Only a request has it.
 	HasLaptop     string `json:"has_laptop,omitempty"`
 	Overdue       bool   `json:"overdue"`
 	InviteExpired bool   `json:"invite_expired"`
@@ -86,6 +89,7 @@ warren register shows their dates and history.`,
 		a.sayListCut(len(r.GetLoans()), r.GetTotal(), "loans; register list loans has all")
 		switch {
 		case a.json:
+			// JSON of loans: The list has at most 1,000 entries, and standard error says if it was cut.
 			return a.printJSON(nonNil(mapped(r.GetLoans(), loanOf)))
 		case r.GetTotal() == 0:
 			a.say("No loan is open. Begin one with: %s loans request PERSON", a.self())
@@ -106,6 +110,20 @@ warren register shows their dates and history.`,
 	return cmd
 }
 
+type loanStockJSON struct {
+	// Total counts the components in stock. `laptops` and `unknown_kind` are parts of it, and `reserved`,
+	// `to_wipe` and `held` are not.
+	Total       uint32 `json:"total"`
+	Laptops     uint32 `json:"laptops"`
+	UnknownKind uint32 `json:"unknown_kind"`
+	Reserved    uint32 `json:"reserved"`
+	ToWipe      uint32 `json:"to_wipe"`
+	// Held counts the components that have the state `in stock`, but also a holder.
+	Held uint32 `json:"held"`
+	// Components has at most 1,000 rows, laptops first. Standard error says if the list was cut.
+	Components []rowJSON `json:"components"`
+}
+
 func newLoansStock(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "stock",
@@ -123,9 +141,10 @@ func newLoansStock(a *app) *cobra.Command {
 		a.sayFreshness(r.GetFreshness())
 		a.sayListCut(len(r.GetRows()), r.GetTotal(), "components")
 		if a.json {
-			return a.printJSON(map[string]any{
-				"total": r.GetTotal(), "laptops": r.GetLaptops(), "unknown_kind": r.GetUnknown(), "reserved": r.GetReserved(), "to_wipe": r.GetToWipe(), "held": r.GetHeld(),
-				"components": nonNil(mapped(r.GetRows(), rowOf)),
+			// JSON of loans stock.
+			return a.printJSON(loanStockJSON{
+				Total: r.GetTotal(), Laptops: r.GetLaptops(), UnknownKind: r.GetUnknown(), Reserved: r.GetReserved(), ToWipe: r.GetToWipe(), Held: r.GetHeld(),
+				Components: nonNil(mapped(r.GetRows(), rowOf)),
 			})
 		}
 		a.say("In stock: %s, %d of unknown kind and %d of other kinds. Not in stock: %d reserved and %d to wipe.", count(uint64(r.GetLaptops()), "laptop"),
@@ -146,11 +165,13 @@ func newLoansStock(a *app) *cobra.Command {
 }
 
 type unequippedJSON struct {
-	ID        string `json:"id"`
-	Customer  string `json:"customer"`
-	Name      string `json:"name"`
+	ID       string `json:"id"`
+	Customer string `json:"customer"`
+	Name     string `json:"name"`
+	// HasLaptop is `no`, `reserved`, or `unknown` for a person who holds a machine of unknown kind.
 	HasLaptop string `json:"has_laptop"`
-	Requested bool   `json:"requested"`
+	// Requested means that a loan is requested for the person.
+	Requested bool `json:"requested"`
 }
 
 func unequippedOf(u *registerv1.Unequipped) unequippedJSON {
@@ -182,6 +203,19 @@ func (a *app) sayUnmatched(rules []*registerv1.Row) {
 	}
 }
 
+type loanRulesJSON struct {
+	Rules []rowJSON `json:"rules"`
+	// Should counts the people who get a laptop by the rules, and `have` those of them who hold one.
+	Should uint32 `json:"should"`
+	Have   uint32 `json:"have"`
+	// Undecided counts the people on whom no rule decides.
+	Undecided uint32 `json:"undecided"`
+	// Lacking lists the people who get a laptop by the rules and hold none.
+	Lacking []unequippedJSON `json:"lacking"`
+	// Unmatched has the rules that match nobody.
+	Unmatched []rowJSON `json:"unmatched"`
+}
+
 func newLoansRules(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rules",
@@ -205,9 +239,10 @@ goes before that of your own firm, and one for a role before one for a departmen
 		a.sayUnmatched(r.GetUnmatched())
 		switch {
 		case a.json:
-			return a.printJSON(map[string]any{
-				"rules": nonNil(mapped(r.GetRules(), rowOf)), "should": r.GetShould(), "have": r.GetHave(), "undecided": r.GetUndecided(),
-				"lacking": nonNil(mapped(r.GetLacking(), unequippedOf)), "unmatched": nonNil(mapped(r.GetUnmatched(), rowOf)),
+			// JSON of loans rules: A list has at most 1,000 entries, and standard error says if it was cut.
+			return a.printJSON(loanRulesJSON{
+				Rules: nonNil(mapped(r.GetRules(), rowOf)), Should: r.GetShould(), Have: r.GetHave(), Undecided: r.GetUndecided(),
+				Lacking: nonNil(mapped(r.GetLacking(), unequippedOf)), Unmatched: nonNil(mapped(r.GetUnmatched(), rowOf)),
 			})
 		case r.GetTotalRules() == 0:
 			a.say("There are no rules yet. Add one with: %s register set rules name=ROLE laptop=yes", a.self())
@@ -328,14 +363,19 @@ func (a *app) printLoanStep(req *registerv1.LoanStepRequest, r *registerv1.LoanS
 	if a.json {
 		out := struct {
 			loanJSON
-			Link     string `json:"link,omitempty"`
-			Expires  string `json:"expires,omitempty"`
-			Tagged   string `json:"tagged,omitempty"`
+			// Link is the invite link that `loans ship` has made, and `expires` is its end.
+			Link    string `json:"link,omitempty"`
+			Expires string `json:"expires,omitempty"`
+			// Tagged names the member that `loans ship` has given the tag `laptop`.
+			Tagged string `json:"tagged,omitempty"`
+			// Untagged names the member that it could not give that tag.
 			Untagged string `json:"untagged,omitempty"`
 		}{loanJSON: loanOf(l), Link: r.GetLink(), Tagged: r.GetTagged(), Untagged: r.GetUntagged()}
 		if out.Link != "" {
 			out.Expires = stamp(millis(r.GetExpires()))
 		}
+		// JSON of loans request, loans approve, loans decline, loans ship, loans receive, loans return, loans
+		// wiped.
 		return a.printJSON(out)
 	}
 	if r.GetLink() == "" {

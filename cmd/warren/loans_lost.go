@@ -16,6 +16,32 @@ import (
 	"warren/node/fault"
 )
 
+type lostMachineJSON struct {
+	// Device is the member's ID. It and `name` are empty if the component stands for no member.
+	Device  string `json:"device"`
+	Name    string `json:"name"`
+	Private bool   `json:"private"`
+	// Component is the ID of the machine's row in the register.
+	Component string `json:"component"`
+	// Job is the ID of the job that locks and erases, if one was started.
+	Job    string `json:"job"`
+	DryRun bool   `json:"dry_run"`
+	// Complete means that every step is done. It is false where only locking or erasing has failed, although
+	// the exit code is 0 then.
+	Complete bool           `json:"complete"`
+	Steps    []lostStepJSON `json:"steps"`
+}
+
+type lostStepJSON struct {
+	// What is `lock`, `erase`, `revoke`, `cancel` (an invite) or `mark`.
+	What string `json:"what"`
+	// Subject is the folder, the invite, or the accounts that were locked.
+	Subject string `json:"subject"`
+	// Outcome is `planned`, `done`, `not done` or `unknown`.
+	Outcome string `json:"outcome"`
+	Detail  string `json:"detail"`
+}
+
 func newLoansLost(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lost DEVICE|COMPONENT",
@@ -115,11 +141,12 @@ func (a *app) printLost(r *registerv1.LostResponse, dry bool) error {
 	if !a.json {
 		return a.table([]string{"STEP", "OUTCOME", "DETAIL"}, mapped(r.GetSteps(), func(s *registerv1.LostStep) []string { return lostWords(r, s) }))
 	}
-	return a.printJSON(map[string]any{
-		"device": r.GetDevice(), "name": r.GetName(), "private": r.GetPrivate(), "component": r.GetComponent().GetId(), "job": r.GetJob(), "dry_run": dry,
-		"complete": !slices.ContainsFunc(r.GetSteps(), func(s *registerv1.LostStep) bool { return s.GetOutcome() != "done" }),
-		"steps": mapped(r.GetSteps(), func(s *registerv1.LostStep) map[string]string {
-			return map[string]string{"what": s.GetWhat(), "subject": s.GetSubject(), "outcome": s.GetOutcome(), "detail": s.GetDetail()}
+	// JSON of loans lost.
+	return a.printJSON(lostMachineJSON{
+		Device: r.GetDevice(), Name: r.GetName(), Private: r.GetPrivate(), Component: r.GetComponent().GetId(), Job: r.GetJob(), DryRun: dry,
+		Complete: !slices.ContainsFunc(r.GetSteps(), func(s *registerv1.LostStep) bool { return s.GetOutcome() != "done" }),
+		Steps: mapped(r.GetSteps(), func(s *registerv1.LostStep) lostStepJSON {
+			return lostStepJSON{What: s.GetWhat(), Subject: s.GetSubject(), Outcome: s.GetOutcome(), Detail: s.GetDetail()}
 		}),
 	})
 }

@@ -15,30 +15,44 @@ import (
 )
 
 type whatIfJSON struct {
-	People       uint32           `json:"people"`
-	Matching     uint32           `json:"matching"`
-	Equipped     uint32           `json:"equipped"`
-	Reserved     uint32           `json:"reserved"`
-	Unknown      uint32           `json:"unknown"`
-	Ineligible   uint32           `json:"ineligible"`
-	Lacking      uint32           `json:"lacking"`
-	Undecided    uint32           `json:"undecided"`
-	Unlisted     uint32           `json:"unlisted"`
-	Stock        uint32           `json:"stock"`
-	UnknownStock uint32           `json:"unknown_stock"`
-	Shortfall    uint32           `json:"shortfall"`
-	Cost         []*moneyJSON     `json:"cost"`
-	Unpriced     uint32           `json:"unpriced"`
-	Purchases    []purchaseJSON   `json:"purchases"`
-	Unmatched    []rowJSON        `json:"unmatched"`
-	Who          []unequippedJSON `json:"who"`
+	// People counts those who work from home. It is the sum of `equipped`, `reserved`, `unknown`,
+	// `ineligible`, `lacking` and `unlisted`.
+	People uint32 `json:"people"`
+	// Matching counts the people of the register who match the flags.
+	Matching uint32 `json:"matching"`
+	Equipped uint32 `json:"equipped"`
+	Reserved uint32 `json:"reserved"`
+	// Unknown counts those who hold a machine of unknown kind.
+	Unknown uint32 `json:"unknown"`
+	// Ineligible counts those who have no laptop, and get none by the rules.
+	Ineligible uint32 `json:"ineligible"`
+	Lacking    uint32 `json:"lacking"`
+	// Undecided counts those of `lacking` on whom no rule decides.
+	Undecided uint32 `json:"undecided"`
+	// Unlisted counts those who are not in the register.
+	Unlisted     uint32 `json:"unlisted"`
+	Stock        uint32 `json:"stock"`
+	UnknownStock uint32 `json:"unknown_stock"`
+	Shortfall    uint32 `json:"shortfall"`
+	// Cost is what the `shortfall` costs. It has an amount for each currency, and leaves out the `unpriced`
+	// laptops.
+	Cost      []*moneyJSON   `json:"cost"`
+	Unpriced  uint32         `json:"unpriced"`
+	Purchases []purchaseJSON `json:"purchases"`
+	// Unmatched has the rules that match nobody.
+	Unmatched []rowJSON `json:"unmatched"`
+	// Who lists the people who may get a laptop and are not known to hold one. It has at most 1,000 entries,
+	// and standard error says if it was cut.
+	Who []unequippedJSON `json:"who"`
 }
 
 type purchaseJSON struct {
-	Customer string     `json:"customer"`
-	Laptops  uint32     `json:"laptops"`
-	Price    *moneyJSON `json:"price"`
-	BasedOn  uint32     `json:"based_on"`
+	Customer string `json:"customer"`
+	Laptops  uint32 `json:"laptops"`
+	// Price is that of one laptop, and null if it is unknown.
+	Price *moneyJSON `json:"price"`
+	// BasedOn is the number of laptops whose median cost gives the price.
+	BasedOn uint32 `json:"based_on"`
 }
 
 func whatIfOf(r *registerv1.WhatIfResponse) whatIfJSON {
@@ -109,6 +123,7 @@ first. With more, the others are taken to need one.`,
 		}
 		a.sayUnmatched(r.GetUnmatched())
 		if a.json {
+			// JSON of loans what-if.
 			return a.printJSON(whatIfOf(r))
 		}
 		return a.printWhatIf(r)
@@ -200,6 +215,7 @@ rules, what is in stock, how many are missing, and what they cost.`,
 		req.Language = asked.language
 		r, err := a.whatIf(ctx, c, cmd, req)
 		return r.GetRendered(), func(head reportJSON) any {
+			// JSON of report hardware.
 			return struct {
 				reportJSON
 				whatIfJSON

@@ -35,6 +35,7 @@ func newManual(a *app) *cobra.Command {
 				}
 			}
 			if a.json {
+				// JSON of manual.
 				return a.printJSON(struct {
 					Files int `json:"files"`
 				}{len(files)})

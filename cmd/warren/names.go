@@ -13,15 +13,19 @@ import (
 )
 
 type namesJSON struct {
-	Domain   string     `json:"domain"`
-	Resolver string     `json:"resolver"`
-	Server   string     `json:"server"`
-	Names    []nameJSON `json:"names"`
+	Domain string `json:"domain"`
+	// Resolver is `resolved`, `hosts`, `off`, `userspace` or `failed`.
+	Resolver string `json:"resolver"`
+	// Server is the address and port that systemd-resolved asks, if `resolver` is `resolved`.
+	Server string     `json:"server"`
+	Names  []nameJSON `json:"names"`
 }
 
 type nameJSON struct {
-	Name      string   `json:"name"`
-	Kind      string   `json:"kind"`
+	Name string `json:"name"`
+	// Kind is `device`, `client` or `host`.
+	Kind string `json:"kind"`
+	// Addresses has IPv6 first, and is empty for a host that no route covers.
 	Addresses []string `json:"addresses"`
 }
 
@@ -49,6 +53,7 @@ or address. It also says how other programs on this machine resolve them.`,
 				rows = append(rows, []string{n.GetName(), n.GetKind(), cmp.Or(strings.Join(n.GetAddresses(), " "), "none: no route covers it")})
 			}
 			if a.json {
+				// JSON of names.
 				return a.printJSON(out)
 			}
 			if err := a.table([]string{"NAME", "KIND", "ADDRESSES"}, rows); err != nil {

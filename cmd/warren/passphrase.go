@@ -129,11 +129,13 @@ func (a *app) printKey(k *warrenv1.KeyState) error {
 	until := seconds(k.GetUntil())
 	switch {
 	case a.json:
+		// JSON of unlock, lock, technicians passphrase.
 		return a.printJSON(struct {
 			Technician    string `json:"technician"`
 			HasPassphrase bool   `json:"has_passphrase"`
 			Locked        bool   `json:"locked"`
-			Until         string `json:"until"`
+			// Until is when the key locks itself. It is empty if the key is locked or has no passphrase.
+			Until string `json:"until"`
 		}{k.GetTechnician(), k.GetHasPassphrase(), k.GetLocked(), stamp(until)})
 	case !k.GetHasPassphrase():
 		a.say("The key of %s has no passphrase.", name)

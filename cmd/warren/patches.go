@@ -16,43 +16,61 @@ import (
 )
 
 type patchesJSON struct {
-	Machines  []machinePatchesJSON `json:"machines"`
-	Updates   []patchJSON          `json:"updates"`
-	NoAccess  uint32               `json:"no_access"`
-	Undecided uint32               `json:"undecided"`
-	Programs  []programJSON        `json:"programs"`
+	Machines []machinePatchesJSON `json:"machines"`
+	// Updates is filled only with `--by update`. It lacks those beyond a machine's first 500, which the
+	// machine's `unlisted` counts.
+	Updates []patchJSON `json:"updates"`
+	// NoAccess counts the machines that were left out because you may not read them.
+	NoAccess uint32 `json:"no_access"`
+	// Undecided counts the machines that were left out because a field of the search is unknown for them.
+	Undecided uint32 `json:"undecided"`
+	// Programs has the outdated [Windows programs](patches.md#windows-programs), and is filled only with
+	// `--by update`.
+	Programs []programJSON `json:"programs"`
 }
 
 // machinePatchesJSON has null for what is unknown.
 type machinePatchesJSON struct {
-	Device         string   `json:"device"`
-	ID             string   `json:"id"`
-	State          string   `json:"state"`
-	OS             string   `json:"os"`
-	Pending        *uint32  `json:"pending"`
-	Security       *uint32  `json:"security"`
-	Unknown        string   `json:"unknown"`
-	Checked        string   `json:"checked"`
-	Stale          bool     `json:"stale"`
-	RebootRequired *bool    `json:"reboot_required"`
-	LastSeen       string   `json:"last_seen"`
-	Unlisted       uint32   `json:"unlisted"`
-	SecurityReason string   `json:"security_unknown"`
-	StalestSource  string   `json:"stalest_source"`
-	OldKernels     uint32   `json:"old_kernels"`
-	HeldSecurity   []string `json:"held_security"`
-	Customer       string   `json:"customer,omitempty"`
+	Device string `json:"device"`
+	ID     string `json:"id"`
+	State  string `json:"state"`
+	OS     string `json:"os"`
+	// Pending includes `security`. Both are null where they are unknown.
+	Pending  *uint32 `json:"pending"`
+	Security *uint32 `json:"security"`
+	// Unknown says why `pending` is unknown.
+	Unknown string `json:"unknown"`
+	// Checked is when `stalest_source` was fetched.
+	Checked string `json:"checked"`
+	// Stale means that the package lists are more than a week old.
+	Stale bool `json:"stale"`
+	// RebootRequired is null where it is unknown.
+	RebootRequired *bool  `json:"reboot_required"`
+	LastSeen       string `json:"last_seen"`
+	Unlisted       uint32 `json:"unlisted"`
+	// SecurityReason says why `security` alone is unknown.
+	SecurityReason string `json:"security_unknown"`
+	StalestSource  string `json:"stalest_source"`
+	// OldKernels is how many kernels `patches apply --remove-old-kernels` would remove.
+	OldKernels uint32 `json:"old_kernels"`
+	// HeldSecurity names the packages whose security updates are [held
+	// back](patches.md#security-updates-that-are-held-back).
+	HeldSecurity []string `json:"held_security"`
+	Customer     string   `json:"customer,omitempty"`
 
+	// Programs is there only for a Windows machine.
 	Programs *machineProgramsJSON `json:"programs,omitempty"`
 }
 
 type patchJSON struct {
-	Package   string   `json:"package"`
-	Available string   `json:"available"`
-	Security  bool     `json:"security"`
+	Package   string `json:"package"`
+	Available string `json:"available"`
+	Security  bool   `json:"security"`
+	// Urgency is `critical`, `high`, `medium`, `low` or empty.
 	Urgency   string   `json:"urgency"`
 	Installed []string `json:"installed"`
 	Devices   []string `json:"devices"`
+	// Customers has the codes of the customers on whose machines the update waits.
 	Customers []string `json:"customers,omitempty"`
 }
 
@@ -114,6 +132,8 @@ func (a *app) listPending(ctx context.Context, c *client.Local, args []string, f
 	a.warnOfQueries(args...)
 	switch {
 	case a.json:
+		// JSON of patches: It is also the output of `patches vulnerabilities`, `patches feeds` and `patches
+		// accept` where that word selects a device or a saved search.
 		return a.printJSON(patchesOf(r))
 	case len(r.GetMachines()) == 0:
 	case by == "machine":

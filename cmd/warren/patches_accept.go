@@ -15,10 +15,11 @@ import (
 type acceptedJSON struct {
 	CVE     string   `json:"cve"`
 	Devices []string `json:"devices"`
-	Until   *string  `json:"until"`
-	Reason  string   `json:"reason"`
-	Removed bool     `json:"removed"`
-	DryRun  bool     `json:"dry_run"`
+	// Until is null with `--remove`.
+	Until   *string `json:"until"`
+	Reason  string  `json:"reason"`
+	Removed bool    `json:"removed"`
+	DryRun  bool    `json:"dry_run"`
 }
 
 func newPatchesAccept(a *app) *cobra.Command {
@@ -87,6 +88,7 @@ func (a *app) warnOfUnlistedCVE(ctx context.Context, c *client.Local, cve string
 
 func (a *app) printAcceptance(req *fleetv1.AcceptRequest, res *fleetv1.AcceptResponse) error {
 	if a.json {
+		// JSON of patches accept.
 		return a.printJSON(acceptedJSON{res.GetCve(), res.GetDevices(), stampOrNull(req.GetUntil()), req.GetReason(), req.GetRemove(), req.GetDryRun()})
 	}
 

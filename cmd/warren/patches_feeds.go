@@ -19,19 +19,24 @@ import (
 )
 
 type feedsJSON struct {
-	Feeds  []feedJSON `json:"feeds"`
-	Fetch  bool       `json:"fetch"`
-	Mirror string     `json:"mirror"`
+	Feeds []feedJSON `json:"feeds"`
+	// Fetch means that the leading controller downloads the feeds each day.
+	Fetch bool `json:"fetch"`
+	// Mirror is told only to admins, and is empty for others.
+	Mirror string `json:"mirror"`
 }
 
 // feedJSON has null for the times of a feed that is not held.
 type feedJSON struct {
-	Name    string  `json:"name"`
+	Name string `json:"name"`
+	// AsOf is the newest date inside the feed. It and `fetched` are null for a feed that the controllers do
+	// not hold.
 	AsOf    *string `json:"as_of"`
 	Fetched *string `json:"fetched"`
 	Records uint32  `json:"records"`
 	Stale   bool    `json:"stale"`
-	Error   string  `json:"error"`
+	// Error says why the last attempt to fetch the feed has failed.
+	Error string `json:"error"`
 }
 
 func feedOf(f *fleetv1.Feed) feedJSON {
@@ -93,6 +98,8 @@ func (a *app) listFeeds(ctx context.Context, c *client.Local) error {
 
 	settings := list.GetSettings()
 	if a.json {
+		// JSON of patches feeds, patches feeds list, patches feeds set, patches feeds import, patches feeds
+		// remove.
 		return a.printJSON(feedsJSON{nonNil(mapped(list.GetFeeds(), feedOf)), settings.GetFetch(), settings.GetMirror()})
 	}
 

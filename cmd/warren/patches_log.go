@@ -13,23 +13,28 @@ import (
 )
 
 type patchLogJSON struct {
-	Runs    []patchRunJSON `json:"runs"`
-	Warning string         `json:"warning"`
+	// Runs begins with the newest.
+	Runs []patchRunJSON `json:"runs"`
+	// Warning says why the log may be incomplete.
+	Warning string `json:"warning"`
 }
 
 type patchRunJSON struct {
-	Time       string            `json:"time"`
-	Device     string            `json:"device"`
-	ID         string            `json:"id"`
-	Job        string            `json:"job"`
-	Name       string            `json:"name"`
-	Summary    string            `json:"summary"`
-	Author     string            `json:"author"`
-	ApprovedBy string            `json:"approved_by"`
-	Reason     string            `json:"reason"`
-	State      string            `json:"state"`
-	Detail     string            `json:"detail"`
-	Changes    []patchChangeJSON `json:"changes"`
+	Time   string `json:"time"`
+	Device string `json:"device"`
+	// ID is the machine's ID.
+	ID  string `json:"id"`
+	Job string `json:"job"`
+	// Name, `summary`, `author`, `approved_by` and `reason` are those of the job.
+	Name       string `json:"name"`
+	Summary    string `json:"summary"`
+	Author     string `json:"author"`
+	ApprovedBy string `json:"approved_by"`
+	Reason     string `json:"reason"`
+	// State and `changes` are as in a result of [run](#run), and `detail` is the `reason` of that result.
+	State   string            `json:"state"`
+	Detail  string            `json:"detail"`
+	Changes []patchChangeJSON `json:"changes"`
 }
 
 type patchChangeJSON struct {
@@ -70,6 +75,7 @@ see "warren report changes".`,
 			a.warnOfQueries(args...)
 			switch {
 			case a.json:
+				// JSON of patches log.
 				return a.printJSON(patchLogOf(log))
 			case req.GetCsv():
 				_, err = a.out.Write(log.GetCsv())

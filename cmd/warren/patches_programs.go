@@ -10,6 +10,7 @@ import (
 
 // machineProgramsJSON has null for a count that is unknown.
 type machineProgramsJSON struct {
+	// Outdated leaves out the `pinned` programs, and is null if `unknown` has a reason.
 	Outdated *uint32 `json:"outdated"`
 	Pinned   uint32  `json:"pinned"`
 	Unknown  string  `json:"unknown"`
@@ -17,12 +18,14 @@ type machineProgramsJSON struct {
 }
 
 type programJSON struct {
+	// Package is `winget:ID` or `choco:NAME`.
 	Package   string   `json:"package"`
 	Name      string   `json:"name"`
 	Available string   `json:"available"`
 	Pinned    bool     `json:"pinned"`
 	Installed []string `json:"installed"`
 	Devices   []string `json:"devices"`
+	// Customers has the codes of the customers on whose machines the update waits.
 	Customers []string `json:"customers,omitempty"`
 }
 

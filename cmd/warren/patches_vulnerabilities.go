@@ -131,6 +131,7 @@ func (a *app) listVulnerabilities(ctx context.Context, c *client.Local, selector
 	report := found.GetReport()
 	switch {
 	case a.json:
+		// JSON of patches vulnerabilities: What is [unknown](vulnerabilities.md#unknown) is null.
 		return a.printJSON(vulnerabilitiesOf(found))
 	case flags.format == "csv":
 		_, err = a.out.Write(found.GetCsv())

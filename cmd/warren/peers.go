@@ -11,6 +11,13 @@ import (
 )
 
 type pathJSON struct {
+	// Kind is one of these:
+	// - `lan`: on the same network, or loopback.
+	// - `direct-v6`, `direct-v4`: directly over the internet.
+	// - `member-udp`: by UDP, through the relay that `via` names.
+	// - `member-tls`: through a relay, inside TLS, and `endpoint` is empty. `via` names the relay that the
+	//   other machine is connected to; another one may carry the packets.
+	// - `none`: the machine is not reachable, and `reason` says why.
 	Kind     string  `json:"kind"`
 	Via      string  `json:"via"`
 	Endpoint string  `json:"endpoint"`
@@ -24,12 +31,16 @@ type peerJSON struct {
 	Name      string   `json:"name"`
 	Role      string   `json:"role"`
 	Addresses []string `json:"addresses"`
-	Online    bool     `json:"online"`
-	Asleep    bool     `json:"asleep"`
-	Path      pathJSON `json:"path"`
-	RxBytes   uint64   `json:"rx_bytes"`
-	TxBytes   uint64   `json:"tx_bytes"`
-	Since     string   `json:"since"`
+	// Online means that the machine answers this one, or that others have heard from it. So it may have no
+	// path from here.
+	Online bool `json:"online"`
+	// Asleep means that the machine [sleeps](sleep.md).
+	Asleep  bool     `json:"asleep"`
+	Path    pathJSON `json:"path"`
+	RxBytes uint64   `json:"rx_bytes"`
+	TxBytes uint64   `json:"tx_bytes"`
+	// Since is when this node saw `online` change.
+	Since string `json:"since"`
 }
 
 func newPeers(a *app) *cobra.Command {
@@ -47,6 +58,7 @@ with the reason.`,
 				return err
 			}
 			if a.json {
+				// JSON of peers.
 				return a.printJSON(peersOf(r))
 			}
 			var rows [][]string

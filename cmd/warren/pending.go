@@ -16,29 +16,35 @@ import (
 )
 
 type pendingJSON struct {
-	ID     string            `json:"id"`
-	Name   string            `json:"name"`
-	Role   string            `json:"role"`
-	Phrase string            `json:"phrase"`
-	From   string            `json:"from"`
+	ID     string `json:"id"`
+	Name   string `json:"name"`
+	Role   string `json:"role"`
+	Phrase string `json:"phrase"`
+	From   string `json:"from"`
+	// Facts is what the machine says about itself, such as its `os`.
 	Facts  map[string]string `json:"facts"`
 	Invite string            `json:"invite"`
-	// What the record will say.
+	// Tags, `site`, `customer` and `ownership` are what the machine's record will say.
 	Tags      []string `json:"tags"`
 	Site      string   `json:"site"`
 	Customer  string   `json:"customer"`
 	Ownership string   `json:"ownership"`
 	Inviter   string   `json:"inviter"`
-	Warnings  []string `json:"warnings"`
-	// What a joining technician will be called; empty for machines.
+	// Warnings points out, for example, that the name is taken.
+	Warnings []string `json:"warnings"`
+	// Person is the name that a joining technician gets, and is empty for other machines.
 	Person string `json:"person"`
-	// What the machine will be called, where its name is taken.
-	Renamed  string   `json:"renamed,omitempty"`
-	Support  string   `json:"support,omitempty"`
+	// Renamed is the name that the machine gets in place of its own: because that is taken or a grant names
+	// it, or because a manager approves it.
+	Renamed string `json:"renamed,omitempty"`
+	// Support is the [level of support](byod.md#levels-of-support) of a private machine.
+	Support string `json:"support,omitempty"`
+	// Services are those that a private machine may reach.
 	Services []string `json:"services,omitempty"`
-	// Unconfirmed tells that the machine is a member already, and an approval confirms it.
+	// Unconfirmed marks a machine that is a member already, but
+	// [restricted](members.md#links-of-over-seven-days) until an approval confirms it.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
-	// ServiceAccount tells that the technician is a program.
+	// ServiceAccount means that the technician is a program.
 	ServiceAccount bool `json:"service_account,omitempty"`
 }
 
@@ -82,6 +88,7 @@ With --requests it lists the proposed jobs that you could approve, and your own.
 						ServiceAccount: p.GetServiceAccount(),
 					})
 				}
+				// JSON of pending.
 				return a.printJSON(out)
 			}
 			defer a.sayOpenRequests(ctx, c)
@@ -261,14 +268,17 @@ signs the job as yours. --yes needs --digest, which --dry-run shows.`,
 }
 
 func (a *app) printApproved(r *warrenv1.ApproveResponse) error {
+	// JSON of approve.
 	return a.printJSON(struct {
 		ID        string   `json:"id"`
 		Name      string   `json:"name"`
 		Addresses []string `json:"addresses"`
-		Person    string   `json:"person"`
-		// NeedsGrant tells of a technician whom the policy lets do nothing.
-		NeedsGrant bool   `json:"needs_grant"`
-		Until      string `json:"until"`
+		// Person is the name of the new technician, and is empty for other machines.
+		Person string `json:"person"`
+		// NeedsGrant is true for a technician whom the policy allows nothing yet.
+		NeedsGrant bool `json:"needs_grant"`
+		// Until is the end that `--for` has signed, or empty.
+		Until string `json:"until"`
 	}{r.GetId(), r.GetName(), nonNil(r.GetAddresses()), r.GetPerson(), r.GetOffer() != nil, stamp(seconds(r.GetUntil()))})
 }
 
@@ -292,6 +302,7 @@ With --request it rejects a proposed job. Its author can take it back so.`,
 				return err
 			}
 			if a.json {
+				// JSON of reject.
 				return a.printJSON(map[string]string{"id": r.GetId(), "name": r.GetName()})
 			}
 			a.say("Turned away %s.", printable(r.GetName()))

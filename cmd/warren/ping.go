@@ -13,10 +13,13 @@ import (
 )
 
 type pingJSON struct {
-	Device string    `json:"device"`
-	OK     bool      `json:"ok"`
-	Path   pathJSON  `json:"path"`
-	RTT    []float64 `json:"rtt_ms"`
+	Device string `json:"device"`
+	// OK means that at least one answer came.
+	OK bool `json:"ok"`
+	// Path leads to the gateway for an adopted host, which is pinged by that gateway.
+	Path pathJSON `json:"path"`
+	// RTT has the round-trip time of each answer.
+	RTT []float64 `json:"rtt_ms"`
 }
 
 func newPing(a *app) *cobra.Command {
@@ -60,6 +63,7 @@ func newPing(a *app) *cobra.Command {
 				return err
 			}
 			if a.json {
+				// JSON of ping.
 				if err := a.printJSON(out); err != nil {
 					return err
 				}

@@ -44,12 +44,15 @@ func newPolicyShow(a *app) *cobra.Command {
 				return err
 			}
 			if a.json {
+				// JSON of policy show.
 				return a.printJSON(struct {
 					Revision uint64 `json:"revision"`
 					Author   string `json:"author"`
 					Time     string `json:"time"`
-					Policy   string `json:"policy"`
-					Excerpt  bool   `json:"excerpt"`
+					// Policy is the text.
+					Policy string `json:"policy"`
+					// Excerpt means that the text has only the grants that apply to you.
+					Excerpt bool `json:"excerpt"`
 				}{r.GetRevision(), r.GetAuthor(), stamp(millis(r.GetTime())), string(r.GetPolicy()), r.GetExcerpt()})
 			}
 			_, err = a.out.Write(r.GetPolicy())
@@ -199,11 +202,13 @@ func (a *app) notes(r *warrenv1.ApplyPolicyResponse) {
 
 func (a *app) policyResult(file, word string, r *warrenv1.ApplyPolicyResponse, alone bool) error {
 	if a.json {
+		// JSON of policy check, policy test, policy apply.
 		return a.printJSON(struct {
 			OK       bool     `json:"ok"`
 			Revision uint64   `json:"revision"`
 			Notes    []string `json:"notes"`
-			Tested   bool     `json:"tested"`
+			// Tested is false if `policy check` found no running node, and so could not run the file's tests.
+			Tested bool `json:"tested"`
 		}{true, r.GetRevision(), nonNil(r.GetNotes()), !alone})
 	}
 	if alone {

@@ -14,25 +14,35 @@ import (
 )
 
 type changeJSON struct {
-	Who    []string `json:"who"`
-	Verbs  []string `json:"verbs"`
+	Who []string `json:"who"`
+	// Verbs, with `users`, is filled for a change of verbs, and `ip` for a change of packets. No change has
+	// both.
+	Verbs []string `json:"verbs"`
+	// Users may have `*`, which stands for any user but root and those in `except`.
 	Users  []string `json:"users"`
 	Except []string `json:"except"`
 	IP     []string `json:"ip"`
 	On     []string `json:"on"`
-	Later  bool     `json:"later"`
-	From   string   `json:"from"`
-	Until  string   `json:"until"`
+	// Later means that `who` and `on` are selectors, which stand for members that join or change later.
+	Later bool `json:"later"`
+	// From and `until` bound the period in which the policies differ. An empty `from` is now, and an empty
+	// `until` is for ever.
+	From  string `json:"from"`
+	Until string `json:"until"`
 }
 
 type diffJSON struct {
-	Revision uint64       `json:"revision"`
-	SameText bool         `json:"same_text"`
-	Widens   bool         `json:"widens"`
-	Narrows  bool         `json:"narrows"`
-	Allowed  []changeJSON `json:"allowed"`
-	Denied   []changeJSON `json:"denied"`
-	Keys     []string     `json:"keys,omitempty"`
+	// Revision is that of the policy in force.
+	Revision uint64 `json:"revision"`
+	SameText bool   `json:"same_text"`
+	Widens   bool   `json:"widens"`
+	Narrows  bool   `json:"narrows"`
+	// Allowed has what the file newly allows, and `denied` what it no longer allows, in the same format.
+	Allowed []changeJSON `json:"allowed"`
+	Denied  []changeJSON `json:"denied"`
+	// Keys has a sentence for each machine whose [keys](policy.md#machines-that-hold-keys) the file hands
+	// over.
+	Keys []string `json:"keys,omitempty"`
 }
 
 func newPolicyDiff(a *app) *cobra.Command {
@@ -63,6 +73,7 @@ Next: put the file in force with warren policy apply.`,
 				}
 				return nil
 			}
+			// JSON of policy diff.
 			return a.printJSON(diffJSON{
 				Revision: r.GetRevision(), SameText: r.GetSameText(),
 				Widens: len(r.GetAllowed()) > 0, Narrows: len(r.GetDenied()) > 0,

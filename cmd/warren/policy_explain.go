@@ -20,7 +20,8 @@ type explainJSON struct {
 	Allowed bool            `json:"allowed"`
 	Grants  []grantLineJSON `json:"grants"`
 	Reasons []string        `json:"reasons"`
-	Missing string          `json:"missing"`
+	// Missing is a grant that would allow it, or empty if none could.
+	Missing string `json:"missing"`
 }
 
 func newPolicyExplain(a *app) *cobra.Command {
@@ -59,6 +60,7 @@ code is 0 whether the answer is yes or no.`,
 				for _, g := range r.GetGrants() {
 					out.Grants = append(out.Grants, grantLineJSON{g.GetLine(), g.GetText()})
 				}
+				// JSON of policy explain.
 				return a.printJSON(out)
 			}
 			if _, err = fmt.Fprint(a.out, explanation(r)); err != nil {

@@ -15,7 +15,8 @@ type revisionJSON struct {
 	Revision uint64   `json:"revision"`
 	Time     string   `json:"time"`
 	Authors  []string `json:"authors"`
-	Hash     string   `json:"hash"`
+	// Hash is the SHA-256 of the policy's text.
+	Hash string `json:"hash"`
 }
 
 func newPolicyHistory(a *app) *cobra.Command {
@@ -37,6 +38,7 @@ func newPolicyHistory(a *app) *cobra.Command {
 				rows = append(rows, []string{fmt.Sprint(p.GetRevision()), clock(at), strings.Join(p.GetAuthors(), ", "), fmt.Sprintf("%.16s", p.GetHash())})
 			}
 			if a.json {
+				// JSON of policy history: The newest revision comes first.
 				return a.printJSON(out)
 			}
 			return a.table([]string{"REVISION", "TIME", "SIGNED BY", "SHA-256"}, rows)

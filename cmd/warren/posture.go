@@ -14,7 +14,8 @@ import (
 )
 
 type postureJSON struct {
-	Device   string             `json:"device"`
+	Device string `json:"device"`
+	// Score is from 0 to 100, and null where no check passes or fails.
 	Score    *uint32            `json:"score"`
 	Online   bool               `json:"online"`
 	Reported string             `json:"reported"`
@@ -22,12 +23,14 @@ type postureJSON struct {
 }
 
 type postureCheckJSON struct {
-	ID      string `json:"id"`
-	State   string `json:"state"`
-	Weight  uint32 `json:"weight"`
-	Reason  string `json:"reason"`
-	Hint    string `json:"hint"`
-	Fixable bool   `json:"fixable"`
+	ID string `json:"id"`
+	// State is `pass`, `fail`, `unknown` or `not-applicable`.
+	State  string `json:"state"`
+	Weight uint32 `json:"weight"`
+	Reason string `json:"reason"`
+	Hint   string `json:"hint"`
+	// Fixable means that the check has failed, and `posture fix` can mend it.
+	Fixable bool `json:"fixable"`
 }
 
 func newPosture(a *app) *cobra.Command {
@@ -56,6 +59,7 @@ warren_posture_score_ratio.`,
 			case err != nil:
 				return err
 			case a.json:
+				// JSON of posture.
 				return a.printJSON(nonNil(mapped(all, postureOf)))
 			case len(all) == 0:
 				a.say("No machine matches.")

@@ -13,7 +13,7 @@ import (
 
 type movedStoreJSON struct {
 	Store string `json:"store"`
-	// Backups name the machines, each with its customer.
+	// Backups names the machines whose backups the store has, each with its customer in brackets.
 	Backups []string `json:"backups"`
 }
 
