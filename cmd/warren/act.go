@@ -186,8 +186,10 @@ type previewJSON struct {
 	User          string          `json:"user"`
 	NeedsApproval bool            `json:"needs_approval"`
 	Results       []runResultJSON `json:"results"`
-	Script        *scriptJSON     `json:"script,omitempty"`
-	Stops         uint32          `json:"stops,omitempty"`
+	// Script is the script that `--library` names.
+	Script *scriptJSON `json:"script,omitempty"`
+	// Stops is how many virtual machines a resize has to stop.
+	Stops uint32 `json:"stops,omitempty"`
 }
 
 func (a *app) printPreview(spec *jobv1.Spec, p *jobv1.PreviewResponse, script *jobv1.LibraryScript) error {
@@ -196,6 +198,12 @@ func (a *app) printPreview(spec *jobv1.Spec, p *jobv1.PreviewResponse, script *j
 		if script != nil {
 			out.Script = new(scriptOf(script))
 		}
+		// JSON of run --dry-run, service start --dry-run, service stop --dry-run, service restart --dry-run,
+		// service enable --dry-run, service disable --dry-run, process kill --dry-run, reboot --dry-run,
+		// shutdown --dry-run, software install --dry-run, software remove --dry-run, patches apply --dry-run,
+		// patches undo --dry-run, posture fix --dry-run, posture accept --dry-run, posture scan --dry-run,
+		// sensors update --dry-run, sensors set --dry-run, sensors forget --dry-run, vms resize --dry-run,
+		// vms tag --dry-run, job create --dry-run, update --dry-run.
 		return a.printJSON(out)
 	}
 	a.sayPreview(spec, p)
@@ -232,6 +240,15 @@ func (a *app) createJob(ctx context.Context, c *client.Local, spec *jobv1.Spec, 
 func (a *app) sayJobStored(j *jobv1.Job, p *jobv1.PreviewResponse, did string) error {
 	a.warnOfRefusals(p)
 	if a.json {
+		// JSON of job create, update, run --name, service start --name, service stop --name,
+		// service restart --name, service enable --name, service disable --name, process kill --name,
+		// reboot --name, shutdown --name, software install --name, software remove --name,
+		// patches apply --name, patches undo --name, posture fix --name, posture accept --name,
+		// posture scan --name, sensors update --name, sensors set --name, sensors forget --name,
+		// vms resize --name, vms tag --name: Every command that creates
+		// [a job for later](jobs.md#when-and-where) prints the job, and does not wait for results. Besides
+		// `--name`, the flags `--at`, `--every`, `--window`, `--when-online`, `--continuous` and `--expires`
+		// create one.
 		return a.printJSON(jobOf(j))
 	}
 	id := short(j.GetId())

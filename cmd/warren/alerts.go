@@ -18,29 +18,46 @@ import (
 )
 
 type alertJSON struct {
-	ID                string            `json:"id"`
-	Name              string            `json:"name"`
-	Device            string            `json:"device"`
-	Severity          string            `json:"severity"`
-	State             string            `json:"state"`
-	Since             string            `json:"since"`
-	Summary           string            `json:"summary"`
-	AcknowledgedBy    string            `json:"acknowledged_by"`
-	Devices           []string          `json:"devices"`
-	Action            string            `json:"action"`
-	Labels            map[string]string `json:"labels"`
-	SilencedBy        string            `json:"silenced_by"`
-	SilencedUntil     string            `json:"silenced_until"`
-	Reason            string            `json:"reason"`
-	ResolvedAt        string            `json:"resolved_at"`
-	ResolvedReason    string            `json:"resolved_reason"`
-	Stale             bool              `json:"stale"`
-	Remediations      []remediationJSON `json:"remediations"`
-	Customer          string            `json:"customer"`
-	Customers         []string          `json:"customers,omitempty"`
-	Row               string            `json:"row"`
-	CriticalComponent bool              `json:"critical_component"`
-	Operations        []string          `json:"operations"`
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// Device is empty where devices went down together or have no poller, or it is the switch that they are
+	// behind.
+	Device   string `json:"device"`
+	Severity string `json:"severity"`
+	// State is `pending`, `firing` or `resolved`.
+	State          string `json:"state"`
+	Since          string `json:"since"`
+	Summary        string `json:"summary"`
+	AcknowledgedBy string `json:"acknowledged_by"`
+	// Devices names the devices that went down together or have no poller. For an alert about one device it
+	// has that one.
+	Devices       []string          `json:"devices"`
+	Action        string            `json:"action"`
+	Labels        map[string]string `json:"labels"`
+	SilencedBy    string            `json:"silenced_by"`
+	SilencedUntil string            `json:"silenced_until"`
+	Reason        string            `json:"reason"`
+	ResolvedAt    string            `json:"resolved_at"`
+	// ResolvedReason says [why the alert has ended](alerts.md#when-an-alert-fires-and-ends), and is empty for
+	// an ordinary end.
+	ResolvedReason string `json:"resolved_reason"`
+	// Stale means that there is [no fresh reading](alerts.md#when-an-alert-fires-and-ends), so the alert is
+	// as it was last known.
+	Stale bool `json:"stale"`
+	// Remediations are the runs that this firing has [started](jobs.md#remediation).
+	Remediations []remediationJSON `json:"remediations"`
+	// Customer is empty if the devices belong to several customers.
+	Customer string `json:"customer"`
+	// Customers has the codes of the customers of all its devices.
+	Customers []string `json:"customers,omitempty"`
+	// Row is `TABLE/ID` for an alert about [the register](alerts.md#the-register), or only the table if the
+	// alert counts several rows.
+	Row string `json:"row"`
+	// CriticalComponent means that the device is a [critical component](alerts.md#critical-components), or
+	// that one needs it.
+	CriticalComponent bool `json:"critical_component"`
+	// Operations names the [business operations](alerts.md#critical-components) that need the device.
+	Operations []string `json:"operations"`
 }
 
 func newAlerts(a *app) *cobra.Command {
@@ -178,6 +195,7 @@ func (a *app) printAlerts(r *fleetv1.ListAlertsResponse, view customerView, star
 	}
 	switch {
 	case a.json:
+		// JSON of alerts.
 		return a.printJSON(out)
 	case len(rows) > 0:
 		heading := []string{"ID", "STATE", "SEVERITY", "ALERT", "DEVICE", "SINCE", "SUMMARY"}

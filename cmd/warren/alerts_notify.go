@@ -131,6 +131,7 @@ func (a *app) printReceivers(r *fleetv1.ReceiverList) error {
 		rows = append(rows, []string{one.GetName(), one.GetKind(), dash(clock(at)), result})
 	}
 	if a.json {
+		// JSON of alerts notify status, alerts notify test.
 		return a.printJSON(out)
 	}
 	if len(rows) == 0 {

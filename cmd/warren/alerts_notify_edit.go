@@ -223,12 +223,16 @@ func (a *app) sendReceiverEdits(ctx context.Context, c *client.Local, req *fleet
 		return inFile("the receivers file", err)
 	}
 	if a.json {
+		// JSON of alerts notify add, alerts notify remove, alerts notify smtp.
 		return a.printJSON(struct {
-			Revision  uint64   `json:"revision"`
-			Text      string   `json:"text"`
-			Notes     []string `json:"notes"`
-			DryRun    bool     `json:"dry_run"`
-			Unchanged bool     `json:"unchanged,omitempty"`
+			Revision uint64 `json:"revision"`
+			// Text is the receivers file after the change.
+			Text   string   `json:"text"`
+			Notes  []string `json:"notes"`
+			DryRun bool     `json:"dry_run"`
+			// Unchanged means that [`--replace`](automation.md#setup-that-can-be-repeated) had nothing to
+			// sign.
+			Unchanged bool `json:"unchanged,omitempty"`
 		}{r.GetRevision(), r.GetText(), nonNil(r.GetWarnings()), dry, r.GetUnchanged()})
 	}
 	checked := client.Checked{Warnings: r.GetWarnings()}

@@ -219,6 +219,7 @@ func (a *app) printRuleTests(file string, r *fleetv1.TestRulesResponse) error {
 	checks := count(uint64(r.GetChecks()), "check")
 	switch {
 	case a.json:
+		// JSON of alerts rules test.
 		err := a.printJSON(struct {
 			OK       bool     `json:"ok"`
 			Checks   uint32   `json:"checks"`

@@ -17,17 +17,24 @@ import (
 )
 
 type silenceJSON struct {
-	ID        string   `json:"id"`
-	Kind      string   `json:"kind"`
+	// ID is empty with `alerts maintenance --dry-run`.
+	ID string `json:"id"`
+	// Kind is `acknowledgement`, `silence` or `maintenance`.
+	Kind string `json:"kind"`
+	// Alert is the alert's ID, and is empty for a maintenance window.
 	Alert     string   `json:"alert"`
 	AlertName string   `json:"alert_name"`
 	Targets   []string `json:"targets"`
 	Author    string   `json:"author"`
 	Start     string   `json:"start"`
-	End       string   `json:"end"`
-	Reason    string   `json:"reason"`
-	Every     string   `json:"every,omitempty"`
-	Zone      string   `json:"zone,omitempty"`
+	// End is empty for an acknowledgement that lasts until the alert resolves.
+	End    string `json:"end"`
+	Reason string `json:"reason"`
+	// Every is the schedule of a recurring window, whose `start` and `end` are those of the present or next
+	// time.
+	Every string `json:"every,omitempty"`
+	// Zone is the time zone of a recurring window.
+	Zone string `json:"zone,omitempty"`
 }
 
 // silenceTerms are the flags that acknowledgements, silences and windows share.
@@ -223,6 +230,7 @@ func newAlertsSilences(a *app) *cobra.Command {
 				rows = append(rows, []string{e.GetId(), e.GetKind(), silenced(e), clock(millis(e.GetStart())), silenceEnd(e), e.GetAuthor(), dash(commas(e.GetReason(), recurrence(e)))})
 			}
 			if a.json {
+				// JSON of alerts silences.
 				return a.printJSON(out)
 			}
 			if len(rows) == 0 {
@@ -259,6 +267,7 @@ func silenceIDs(ctx context.Context, c *client.Local) (ids []string) {
 
 func (a *app) printSilence(e *fleetv1.SilenceEntry, format string, args ...any) error {
 	if a.json {
+		// JSON of alerts silence, alerts ack, alerts maintenance, alerts silences end.
 		return a.printJSON(silenceOf(e))
 	}
 	a.say(format, args...)

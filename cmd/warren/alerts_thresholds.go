@@ -16,18 +16,22 @@ import (
 )
 
 type thresholdJSON struct {
-	Rule        string           `json:"rule"`
-	Threshold   string           `json:"threshold"`
-	Unit        string           `json:"unit"`
+	Rule      string `json:"rule"`
+	Threshold string `json:"threshold"`
+	Unit      string `json:"unit"`
+	// Default is null for a rule that can only be switched off, and for a limit on a sensor's value. So are
+	// `min` and `max`.
 	Default     *float64         `json:"default"`
 	Min         *float64         `json:"min"`
 	Max         *float64         `json:"max"`
 	InForce     bool             `json:"in_force"`
 	Adjustments []adjustmentJSON `json:"adjustments"`
-	Holds       *adjustmentJSON  `json:"holds,omitempty"`
+	// Holds is the adjustment that holds for the device, and is there only with `--device`.
+	Holds *adjustmentJSON `json:"holds,omitempty"`
 }
 
 type adjustmentJSON struct {
+	// On is `everything`, `customer:C`, `site:S` or a device's name. In `holds` it may also be `default`.
 	On    string   `json:"on"`
 	Off   bool     `json:"off"`
 	Value *float64 `json:"value"`
@@ -137,6 +141,7 @@ func (a *app) printThresholds(rules []*fleetv1.RuleThreshold, ofDevice bool) err
 	}
 	switch {
 	case a.json:
+		// JSON of alerts thresholds.
 		return a.printJSON(out)
 	case len(rows) == 0:
 		a.say("No alert rules are in force.")
@@ -171,8 +176,11 @@ func (a *app) changingThresholds(cmd *cobra.Command) *cobra.Command {
 		}
 		before := r.GetBefore()
 		if a.json {
+			// JSON of alerts thresholds set, alerts thresholds unset.
 			return a.printJSON(struct {
-				Rule   string           `json:"rule"`
+				Rule string `json:"rule"`
+				// Before has the adjustments that are replaced or removed, and `after` has those that take
+				// their place.
 				Before []adjustmentJSON `json:"before"`
 				After  []adjustmentJSON `json:"after"`
 				DryRun bool             `json:"dry_run"`

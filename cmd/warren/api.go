@@ -79,7 +79,7 @@ type tokenJSON struct {
 	Created  string `json:"created"`
 	Until    string `json:"until"`
 	LastUsed string `json:"last_used"`
-	// Token is there only when it is added.
+	// Token is the secret, which only `api tokens add` prints.
 	Token string `json:"token,omitempty"`
 }
 
@@ -107,6 +107,7 @@ func (a *app) listTokens(ctx context.Context, c *client.Local, _ []string) error
 		return err
 	}
 	if a.json {
+		// JSON of api tokens, api.
 		return a.printJSON(nonNil(mapped(r.GetTokens(), tokenOf)))
 	}
 
@@ -151,6 +152,7 @@ func newAPITokensAdd(a *app) *cobra.Command {
 				return err
 			}
 			if a.json {
+				// JSON of api tokens add.
 				return a.printJSON(tokenOf(t))
 			}
 
@@ -189,6 +191,7 @@ func newAPITokensRemove(a *app) *cobra.Command {
 			case err != nil:
 				return err
 			case a.json:
+				// JSON of api tokens remove.
 				return a.printJSON(tokenOf(t))
 			case dry:
 				a.say("Would remove the token %s.", t.GetName())

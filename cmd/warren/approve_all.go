@@ -63,8 +63,10 @@ type bulkMachineJSON struct {
 type approvedAllJSON struct {
 	DryRun   bool              `json:"dry_run"`
 	Approved []bulkMachineJSON `json:"approved"`
-	Failed   []bulkMachineJSON `json:"failed"`
-	Left     []bulkMachineJSON `json:"left"`
+	// Failed has a `reason` for each machine, which the other lists lack.
+	Failed []bulkMachineJSON `json:"failed"`
+	// Left has the machines that need an approval of their own.
+	Left []bulkMachineJSON `json:"left"`
 }
 
 // checkKnown refuses a customer or an invite that nobody can be waiting for, such as a mistyped one.
@@ -129,6 +131,7 @@ func (a *app) approveAll(ctx context.Context, c *client.Local, b bulkApproval) e
 		}
 	}
 	if a.json {
+		// JSON of approve --all.
 		if err := a.printJSON(out); err != nil {
 			return err
 		}

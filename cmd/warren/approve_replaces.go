@@ -14,15 +14,17 @@ import (
 
 // replacedJSON begins with the keys of a plain approval.
 type replacedJSON struct {
-	ID         string         `json:"id"`
-	Name       string         `json:"name"`
-	Addresses  []string       `json:"addresses"`
-	Person     string         `json:"person"`
-	NeedsGrant bool           `json:"needs_grant"`
-	Until      string         `json:"until"`
-	Replaces   string         `json:"replaces"`
-	DryRun     bool           `json:"dry_run"`
-	Items      []standingJSON `json:"items"`
+	ID         string   `json:"id"`
+	Name       string   `json:"name"`
+	Addresses  []string `json:"addresses"`
+	Person     string   `json:"person"`
+	NeedsGrant bool     `json:"needs_grant"`
+	Until      string   `json:"until"`
+	// Replaces is the old machine's ID, or the old technician's key.
+	Replaces string `json:"replaces"`
+	DryRun   bool   `json:"dry_run"`
+	// Items has the steps of the replacement, and then what is not handed over.
+	Items []standingJSON `json:"items"`
 }
 
 // approveReplacing shows what a new machine takes over from an old one, asks, and has the node do that.
@@ -100,6 +102,8 @@ func (a *app) finishReplacement(r *customerv1.Replacement, dry bool) (failure er
 
 	switch {
 	case a.json:
+		// JSON of approve --replaces: The keys up to `until` are those of a plain [approval](#approve), but
+		// `needs_grant` is always false and `until` is always empty.
 		return cmp.Or(a.printJSON(out), failure)
 	case len(r.GetItems()) == 0:
 		a.say("%s (%.8s) is a member, and has nothing more to take over from %.8s.", printable(r.GetName()), r.GetSuccessor(), r.GetOld())

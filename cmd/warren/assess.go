@@ -34,6 +34,7 @@ managed and reached remotely. Those with open questions are counted apart.`,
 		case err != nil:
 			return err
 		case a.json:
+			// JSON of assess.
 			return a.printJSON(readinessOf(r))
 		}
 		return a.printReadiness(r)
@@ -59,6 +60,7 @@ remotely, what holds it back, what nobody has assessed, and the decisions.`,
 		r, err := c.Assess.Readiness(ctx, &registerv1.ReadinessRequest{Customer: req.customer, Format: req.format, Language: req.language})
 		a.sayFreshness(r.GetFreshness())
 		return r.GetRendered(), func(head reportJSON) any {
+			// JSON of report readiness.
 			return struct {
 				reportJSON
 				readinessJSON
@@ -71,13 +73,16 @@ type readinessJSON struct {
 	Steps           []readinessStepJSON `json:"steps"`
 	Operations      []operationJSON     `json:"operations"`
 	TotalOperations uint32              `json:"total_operations"`
-	Undecided       []blockerJSON       `json:"undecided"`
-	TotalUndecided  uint32              `json:"total_undecided"`
-	Conflicts       []rowJSON           `json:"conflicts"`
-	TotalConflicts  uint32              `json:"total_conflicts"`
+	// Undecided has the components that hold an operation back and have no decision.
+	Undecided      []blockerJSON `json:"undecided"`
+	TotalUndecided uint32        `json:"total_undecided"`
+	// Conflicts has the [rows](#register-list) of the components that conflict with others.
+	Conflicts      []rowJSON `json:"conflicts"`
+	TotalConflicts uint32    `json:"total_conflicts"`
 }
 
 type readinessStepJSON struct {
+	// Step is `map`, `assess`, `hardware` or `continuity`.
 	Step  string `json:"step"`
 	Done  uint32 `json:"done"`
 	Total uint32 `json:"total"`
@@ -96,6 +101,7 @@ func readinessOf(r *registerv1.ReadinessResponse) readinessJSON {
 
 type operationJSON struct {
 	briefRowJSON
+	// Percent is null where there is [no score](assessment.md#readiness).
 	Percent    *uint32        `json:"percent"`
 	Ready      uint32         `json:"ready"`
 	NotReady   uint32         `json:"not_ready"`
@@ -107,9 +113,11 @@ type operationJSON struct {
 
 type blockerJSON struct {
 	briefRowJSON
+	// Reasons has `retired`, `lost`, or the questions `manageable` and `reachable` where the answer is no.
 	Reasons  []string `json:"reasons"`
 	Proposal string   `json:"proposal"`
-	Decision string   `json:"decision,omitempty"`
+	// Decision is the ID of a decision about the component.
+	Decision string `json:"decision,omitempty"`
 }
 
 func operationOf(o *registerv1.OperationReadiness) operationJSON {
@@ -231,6 +239,8 @@ and revises it, and "register history decisions" lists its revisions.`,
 		a.sayCut(len(r.GetDecisions()), r.GetTotalDecisions(), "decisions")
 		a.sayCut(len(r.GetUndecided()), r.GetTotalUndecided(), "components without a decision")
 		if a.json {
+			// JSON of assess decisions: `decisions` has [rows](#register-list) of the register, and
+			// `undecided` has the components that hold an operation back and have no decision.
 			return a.printJSON(map[string]any{
 				"decisions": mapped(r.GetDecisions(), rowOf), "total_decisions": r.GetTotalDecisions(),
 				"undecided": mapped(r.GetUndecided(), blockerOf), "total_undecided": r.GetTotalUndecided(),
@@ -285,6 +295,8 @@ code is 0 whenever the machine has tried, whatever the outcome.`,
 		a.sayFreshness(r.GetFreshness())
 		q := r.GetReachable()
 		if a.json {
+			// JSON of assess probe: `outcome` is `connected`, `refused`, `unresolved`, `unreachable` or
+			// `timeout`. `date` is a day, such as `2026-04-03`.
 			return a.printJSON(map[string]any{
 				"id": r.GetComponent().GetId(), "address": r.GetAddress(), "from": q.GetSubject(), "outcome": q.GetEvidence(), "date": q.GetDate(),
 				"suggestion": q.GetSuggestion(), "answer": q.GetAnswer(),

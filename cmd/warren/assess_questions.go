@@ -51,6 +51,7 @@ what it needs. Laptops and desktops of one model are listed once.
 			a.say("These are %d of %d components, which have %s.", len(r.GetComponents()), r.GetTotalComponents(), count(uint64(r.GetTotalOpen()), "open question"))
 		}
 		if a.json {
+			// JSON of assess questions.
 			return a.printJSON(mapped(r.GetComponents(), assessmentOf))
 		}
 		var rows [][]string
@@ -81,21 +82,27 @@ what it needs. Laptops and desktops of one model are listed once.
 
 type assessmentJSON struct {
 	briefRowJSON
+	// Assessed is the day of the newest answer, such as `2026-04-03`.
 	Assessed  string         `json:"assessed,omitempty"`
 	NeededBy  string         `json:"needed_by,omitempty"`
 	Questions []questionJSON `json:"questions"`
-	Model     string         `json:"model,omitempty"`
-	Machines  uint32         `json:"machines,omitempty"`
+	// Model is there for a laptop or desktop.
+	Model string `json:"model,omitempty"`
+	// Machines is the number of machines of [that model](assessment.md#one-model-one-assessment).
+	Machines uint32 `json:"machines,omitempty"`
 }
 
 type questionJSON struct {
-	Question   string `json:"question"`
+	Question string `json:"question"`
+	// Answer is empty for an open question.
 	Answer     string `json:"answer"`
 	Suggestion string `json:"suggestion"`
 	Evidence   string `json:"evidence,omitempty"`
 	Subject    string `json:"subject,omitempty"`
 	Date       string `json:"date,omitempty"`
-	Outdated   bool   `json:"outdated,omitempty"`
+	// Outdated means that the evidence is too old for a suggestion.
+	Outdated bool `json:"outdated,omitempty"`
+	// AnsweredBy names another machine of the same model, from which this one takes the answer.
 	AnsweredBy string `json:"answered_by,omitempty"`
 }
 
@@ -205,6 +212,8 @@ func (a *app) answerQuestions(ctx context.Context, c *client.Local, req *registe
 	what := fmt.Sprintf("%s about %s", count(uint64(r.GetAnswers()), "answer"), count(uint64(r.GetRows()), "component"))
 	switch {
 	case a.json:
+		// JSON of assess answer, assess accept: `same_model` counts the other machines of the same model that
+		// take an answer. `change` is for `register undo`, and is empty if nothing was written.
 		return a.printJSON(map[string]any{"components": r.GetRows(), "answers": r.GetAnswers(), "change": r.GetChange(), "dry_run": req.GetDryRun(), "same_model": r.GetSameModel()})
 	case r.GetRows() == 0:
 		a.say("%s", unchanged)

@@ -15,16 +15,20 @@ import (
 )
 
 type roomJSON struct {
-	ID             string                    `json:"id"`
-	State          string                    `json:"state"`
-	Link           string                    `json:"link"`
-	TechnicianLink string                    `json:"technician_link"`
-	Reason         string                    `json:"reason"`
-	Expires        string                    `json:"expires"`
-	Guest          string                    `json:"guest"`
-	Ending         string                    `json:"ending"`
-	Device         *browserv1.ReportedDevice `json:"device"`
-	Row            string                    `json:"row"`
+	ID string `json:"id"`
+	// State is `waiting`, `open` or `ended`.
+	State          string `json:"state"`
+	Link           string `json:"link"`
+	TechnicianLink string `json:"technician_link"`
+	Reason         string `json:"reason"`
+	Expires        string `json:"expires"`
+	Guest          string `json:"guest"`
+	// Ending says why it has ended: `guest`, `technician`, `admin`, `expired`, `away`, `too-long` or
+	// `withdrawn`.
+	Ending string `json:"ending"`
+	// Device is null, or has those keys that the guest has sent.
+	Device *browserv1.ReportedDevice `json:"device"`
+	Row    string                    `json:"row"`
 }
 
 func roomJSONOf(r *browserv1.Room) roomJSON {
@@ -58,6 +62,7 @@ a public name first: see warren console publish.`,
 				return err
 			}
 			if a.json {
+				// JSON of assist: The command prints this and exits, while the node lets the link wait.
 				return a.printJSON(roomJSONOf(room))
 			}
 			if _, err := fmt.Fprintln(a.out, room.GetLink()); err != nil {
@@ -94,6 +99,7 @@ func newAssistList(a *app) *cobra.Command {
 				return err
 			}
 			if a.json {
+				// JSON of assist list.
 				return a.printJSON(nonNil(mapped(list.GetRooms(), roomJSONOf)))
 			}
 			if len(list.GetRooms()) == 0 {
@@ -126,6 +132,7 @@ name that with --row, so that it stays one device.`,
 				return err
 			}
 			if a.json {
+				// JSON of assist save.
 				return a.printJSON(map[string]string{"row": saved.GetRow(), "name": saved.GetName()})
 			}
 			a.say("Saved %q. To see it: warren register show components %s", saved.GetName(), saved.GetRow())

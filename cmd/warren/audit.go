@@ -16,26 +16,39 @@ import (
 )
 
 type partyJSON struct {
+	// Kind is `mesh`, `machine`, `technician`, `invite`, `recovery key`, `policy`, `document`, `site` or
+	// `stranger`, also in `target`. Documents include alert rules, receivers, storage settings, silences,
+	// saved searches, report schedules, sources and SNMP profiles.
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 	Name string `json:"name"`
 }
 
 type recordJSON struct {
-	Sequence  uint64            `json:"sequence"`
-	Time      string            `json:"time"`
-	Revision  uint64            `json:"revision"`
-	Act       string            `json:"act"`
-	Actors    []partyJSON       `json:"actors"`
-	Target    partyJSON         `json:"target"`
-	Before    map[string]string `json:"before"`
-	After     map[string]string `json:"after"`
-	Reason    string            `json:"reason"`
-	Statement string            `json:"statement"`
-	Missing   uint64            `json:"missing"`
-	Anew      bool              `json:"anew"`
-	Noted     string            `json:"noted"`
-	Unnoted   uint64            `json:"unnoted"`
+	Sequence uint64 `json:"sequence"`
+	Time     string `json:"time"`
+	Revision uint64 `json:"revision"`
+	// Act is `mesh founded`, `invite made`, `invite revoked`, `machine claimed`, `claim refused`,
+	// `claim rejected`, `machine admitted`, `machine renewed`, `machine changed`, `machine revoked`,
+	// `technician admitted`, `technician revoked`, `controller named`, `controller removed`,
+	// `policy replaced`, `document changed`, `site changed`, `session opened`, `session ended`,
+	// `session refused`, `session noted`, `manager named`, `manager removed` or `recovery key replaced`.
+	Act    string            `json:"act"`
+	Actors []partyJSON       `json:"actors"`
+	Target partyJSON         `json:"target"`
+	Before map[string]string `json:"before"`
+	After  map[string]string `json:"after"`
+	Reason string            `json:"reason"`
+	// Statement is the hash of what was signed.
+	Statement string `json:"statement"`
+	// Missing counts, in a session's record, the earlier records of its device that never arrived.
+	Missing uint64 `json:"missing"`
+	// Anew means, in a session's record, that the device lost its records and started a new series.
+	Anew bool `json:"anew"`
+	// Noted is, in a session's record, when it happened by the device's clock. Tables show this time.
+	Noted string `json:"noted"`
+	// Unnoted is, in a session's record, the number of further refusals that the device only counted.
+	Unnoted uint64 `json:"unnoted"`
 }
 
 func newAudit(a *app) *cobra.Command {
@@ -71,6 +84,7 @@ a secret or a backup belongs to the customer whose it is.`,
 				for _, record := range r.GetRecords() {
 					out = append(out, recordOf(record))
 				}
+				// JSON of audit.
 				return a.printJSON(out)
 			}
 			return a.printRecords(r.GetRecords(), silenceTexts(ctx, c, r.GetRecords()))
@@ -233,18 +247,21 @@ type findingJSON struct {
 }
 
 type verifiedJSON struct {
-	OK          bool          `json:"ok"`
-	Controller  string        `json:"controller"`
-	Size        uint64        `json:"size"`
-	Root        string        `json:"root"`
-	HashesOnly  uint64        `json:"hashes_only"`
-	Checkpoints uint32        `json:"checkpoints"`
-	Vouchers    []string      `json:"vouchers"`
-	Entries     uint64        `json:"entries"`
-	Devices     uint32        `json:"devices"`
-	Notes       uint64        `json:"notes"`
-	Findings    []findingJSON `json:"findings"`
-	Outdated    uint32        `json:"outdated_checkpoints,omitempty"`
+	OK         bool   `json:"ok"`
+	Controller string `json:"controller"`
+	Size       uint64 `json:"size"`
+	Root       string `json:"root"`
+	// HashesOnly counts the old records of which the controller has only hashes.
+	HashesOnly  uint64   `json:"hashes_only"`
+	Checkpoints uint32   `json:"checkpoints"`
+	Vouchers    []string `json:"vouchers"`
+	Entries     uint64   `json:"entries"`
+	Devices     uint32   `json:"devices"`
+	Notes       uint64   `json:"notes"`
+	// Findings are the contradictions. Each lies in the range of records from `first` to `last`.
+	Findings []findingJSON `json:"findings"`
+	// Outdated counts the checkpoints that are too old to compare.
+	Outdated uint32 `json:"outdated_checkpoints,omitempty"`
 }
 
 func newAuditVerify(a *app) *cobra.Command {
@@ -265,6 +282,7 @@ Only admins can read the log.`,
 				return err
 			}
 			if a.json {
+				// JSON of audit verify.
 				if err := a.printJSON(verifiedOf(r)); err != nil {
 					return err
 				}

@@ -14,6 +14,7 @@ import (
 
 type exportedRecordJSON struct {
 	recordJSON
+	// Canonical has the bytes that the log has hashed.
 	Canonical []byte `json:"canonical"`
 }
 
@@ -54,6 +55,7 @@ func (a *app) exportAudit(ctx context.Context, c *client.Local, from uint64) err
 		}
 
 		for _, r := range page.GetRecords() {
+			// JSON of audit export: There is one record on each line, also without `--json`.
 			if err := lines.Encode(exportedRecordJSON{recordOf(r.GetShown()), r.GetCanonical()}); err != nil {
 				return fault.New(fault.Internal, "write the export: %w", err).Try("again on a disk with free space")
 			}

@@ -78,12 +78,14 @@ controller and its technician.`,
 				a.say("warning: %s", omission)
 			}
 			if a.json {
+				// JSON of backup.
 				return a.printJSON(struct {
 					File  string `json:"file"`
 					Mesh  string `json:"mesh"`
 					Node  string `json:"node"`
 					Bytes int    `json:"bytes"`
-					Stale bool   `json:"stale"`
+					// Stale means that there was no leader, so the latest changes may be missing.
+					Stale bool `json:"stale"`
 				}{args[0], b.GetMeshName(), b.GetName(), len(file), stale})
 			}
 			if stale {

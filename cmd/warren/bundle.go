@@ -21,8 +21,9 @@ import (
 )
 
 type bundleJSON struct {
-	File  string   `json:"file"`
-	Bytes int      `json:"bytes"`
+	File  string `json:"file"`
+	Bytes int    `json:"bytes"`
+	// Items names the files in the archive.
 	Items []string `json:"items"`
 }
 
@@ -70,6 +71,7 @@ no keys, links or passphrases. FILE can be - for standard output.`,
 				out.Items = append(out.Items, i.Name)
 			}
 			if a.json {
+				// JSON of bundle.
 				return a.printJSON(out)
 			}
 			a.say("%s: %s", file, strings.Join(out.Items, ", "))

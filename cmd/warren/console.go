@@ -52,6 +52,8 @@ func (a *app) enter(ctx context.Context, c *client.Local, page string, noOpen bo
 		return err
 	}
 	if a.json {
+		// JSON of console, desktop, sessions watch: `url` is the page's one-time address. `sessions watch`
+		// prints this only for a desktop.
 		return a.printJSON(map[string]string{"url": url})
 	}
 	if _, err := fmt.Fprintln(a.out, url); err != nil || noOpen || !hasDisplay() {

@@ -30,6 +30,7 @@ publish. It has to be running whenever the phone is used.`,
 				return err
 			}
 			if a.json {
+				// JSON of console pair.
 				return a.printJSON(map[string]any{"link": pairing.GetLink(), "expires": fine(millis(pairing.GetExpires())), "warnings": nonNil(pairing.GetWarnings())})
 			}
 			if err := printQR(a.err, pairing.GetLink()); err != nil {
@@ -50,7 +51,9 @@ type passkeyJSON struct {
 	Host     string `json:"host"`
 	Paired   string `json:"paired"`
 	LastUsed string `json:"last_used"`
-	Synced   *bool  `json:"synced"`
+	// Synced says whether the passkey's provider may copy it to other devices, and is null while that is
+	// unknown.
+	Synced *bool `json:"synced"`
 }
 
 func newConsolePasskeys(a *app) *cobra.Command {
@@ -66,6 +69,7 @@ func newConsolePasskeys(a *app) *cobra.Command {
 				return err
 			}
 			if a.json {
+				// JSON of console passkeys.
 				return a.printJSON(nonNil(mapped(list.GetPasskeys(), func(p *browserv1.Passkey) passkeyJSON {
 					return passkeyJSON{p.GetName(), p.GetHost(), fine(millis(p.GetPaired())), fine(millis(p.GetLastUsed())), p.Synced}
 				})))
@@ -97,6 +101,7 @@ disconnected. Their programs run on until you end them: see warren shell --list.
 				return err
 			}
 			if a.json {
+				// JSON of console passkeys remove: `state` is `removed`.
 				return a.printJSON(map[string]string{"name": args[0], "state": "removed"})
 			}
 			a.say("Removed the passkey %s.", args[0])

@@ -16,11 +16,13 @@ import (
 )
 
 type publicationJSON struct {
-	Published   bool            `json:"published"`
-	Name        string          `json:"name"`
-	URL         string          `json:"url"`
-	Via         string          `json:"via"`
-	Source      string          `json:"source"`
+	Published bool   `json:"published"`
+	Name      string `json:"name"`
+	URL       string `json:"url"`
+	Via       string `json:"via"`
+	Source    string `json:"source"`
+	// Certificate is `ordering`, `missing`, `valid`, `renewal-failing` or `expired`, and is empty if nothing
+	// is published.
 	Certificate string          `json:"certificate"`
 	Expires     string          `json:"expires"`
 	Error       string          `json:"error"`
@@ -143,6 +145,7 @@ func (a *app) printPublication(p *browserv1.Publication) error {
 		zone = append(zone, fmt.Sprintf("%s. IN %s %s", r.GetName(), r.GetType(), printable(r.GetValue())))
 	}
 	if a.json {
+		// JSON of console publish.
 		return a.printJSON(out)
 	}
 	if p == nil {

@@ -11,15 +11,18 @@ import (
 )
 
 type continuityJSON struct {
-	Summary  string                  `json:"summary"`
-	File     string                  `json:"file"`
-	Content  string                  `json:"content"`
-	Gaps     []gapJSON               `json:"gaps"`
-	Sections []planSectionJSON       `json:"sections"`
-	Parts    map[string]planPartJSON `json:"parts"`
+	Summary string `json:"summary"`
+	File    string `json:"file"`
+	// Content is the plan as text, HTML or CSV, unless it went into `file`.
+	Content  string            `json:"content"`
+	Gaps     []gapJSON         `json:"gaps"`
+	Sections []planSectionJSON `json:"sections"`
+	// Parts has the keys `register`, `secrets`, `customers`, `backups` and `updates`.
+	Parts map[string]planPartJSON `json:"parts"`
 }
 
 type gapJSON struct {
+	// Kind is one of [the kinds of gaps](continuity.md#gaps).
 	Kind     string `json:"kind"`
 	Customer string `json:"customer"`
 	Subject  string `json:"subject"`
@@ -28,14 +31,18 @@ type gapJSON struct {
 }
 
 type planSectionJSON struct {
-	Kind     string              `json:"kind"`
-	Customer string              `json:"customer"`
-	Title    string              `json:"title"`
-	Rows     []map[string]string `json:"rows"`
+	// Kind is `controllers`, `drill`, `access`, `contacts`, `providers`, `recovery`, `backups`, `secrets`,
+	// `updates` or `runbook`.
+	Kind     string `json:"kind"`
+	Customer string `json:"customer"`
+	Title    string `json:"title"`
+	// Rows have a text in the plan's language for each column.
+	Rows []map[string]string `json:"rows"`
 }
 
 type planPartJSON struct {
-	AsOf  string `json:"as_of"`
+	AsOf string `json:"as_of"`
+	// Stale says why the part may be old, and is empty where a controller has just confirmed it.
 	Stale string `json:"stale"`
 }
 
@@ -87,7 +94,10 @@ func (a *app) continuityCommand(format string, cmd *cobra.Command) *cobra.Comman
 	site := cmd.Flags().String("site", "", "only this site, and what it needs")
 	a.documentCommand(cmd, func(ctx context.Context, c *client.Local, req documentRequest) (*fleetv1.RenderedReport, func(reportJSON) any, error) {
 		plan, err := c.Continuity.Get(ctx, &continuityv1.ContinuityRequest{Customer: req.customer, Site: validText(*site), Format: req.format, Language: req.language})
-		return plan.GetReport(), func(report reportJSON) any { return continuityOf(plan, report) }, err
+		return plan.GetReport(), func(report reportJSON) any {
+			// JSON of continuity, continuity print.
+			return continuityOf(plan, report)
+		}, err
 	})
 	cmd.Args, cmd.Flag("format").Usage = noArgs, "text, html or csv (default: "+format+"; with --out, csv if it ends in .csv, else html)"
 	cmd.PreRunE = func(*cobra.Command, []string) error {

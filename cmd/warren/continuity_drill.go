@@ -37,6 +37,7 @@ Without a store, members hold the backups, and the drill needs --recovery-key.`,
 			a.say("warning: no admin's key would survive the loss of the controllers. You would need the recovery key, to open this backup and for %s technicians recover. Check that you have it, or add an admin on another machine.", a.self())
 		}
 		if a.json {
+			// JSON of continuity drill: `holder` names the member that held a backup outside a store.
 			return a.printJSON(map[string]any{
 				"time": stamp(millis(r.GetTime())), "store": r.GetStore(), "controller": r.GetController(), "made": stamp(millis(r.GetMade())),
 				"machines": r.GetMachines(), "technicians": r.GetTechnicians(), "needs_recovery_key": r.GetNeedsRecoveryKey(), "holder": r.GetHolder(),

@@ -50,6 +50,7 @@ the machine has joined, make it a voter with warren controllers add.`,
 				rows = append(rows, []string{printable(one.GetName()), controllerState(one), onlineWord(one.GetReachable()), fmt.Sprintf("%.8s", one.GetId())})
 			}
 			if a.json {
+				// JSON of controllers.
 				return a.printJSON(out)
 			}
 			return a.table([]string{"NAME", "STATE", "ONLINE", "ID"}, rows)
@@ -84,6 +85,7 @@ once the machine has caught up.`,
 				return err
 			}
 			if a.json {
+				// JSON of controllers add.
 				return a.printJSON(controllerOut(r.GetController()))
 			}
 			a.say("%s is now a voter.", printable(r.GetController().GetName()))
@@ -135,9 +137,11 @@ it from there too.`,
 				}
 			}
 			if a.json {
+				// JSON of controllers remove.
 				return a.printJSON(struct {
-					ID     string `json:"id"`
-					Name   string `json:"name"`
+					ID   string `json:"id"`
+					Name string `json:"name"`
+					// Voters is how many voters are left.
 					Voters uint32 `json:"voters"`
 					DryRun bool   `json:"dry_run"`
 				}{r.GetController().GetId(), r.GetController().GetName(), r.GetVoters(), dry})

@@ -40,6 +40,7 @@ machine. The node needs no restart.`,
 		}
 
 		if a.json {
+			// JSON of controllers find.
 			return a.printJSON(map[string]string{"address": address})
 		}
 		a.say("A verified controller answers at %s. The node will look for it there too.", printable(address))

@@ -55,6 +55,7 @@ this on the controller or on any member that reaches it.`,
 
 			switch {
 			case a.json:
+				// JSON of controllers give-up: `missing` names the members that had not answered.
 				return a.printJSON(map[string]any{"waited": r.GetWaited(), "missing": nonNil(r.GetMissing()), "dry_run": dry})
 			case !r.GetWaited():
 				a.say("The controller waits for nobody.")

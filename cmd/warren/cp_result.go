@@ -10,17 +10,22 @@ import (
 )
 
 type copyJSON struct {
-	Device       string          `json:"device"`
-	State        string          `json:"state"`
-	Files        int64           `json:"files"`
-	Folders      int64           `json:"folders"`
-	Links        int64           `json:"links"`
-	Bytes        int64           `json:"bytes"`
-	ResumedBytes int64           `json:"resumed_bytes"`
-	Reconnects   int             `json:"reconnects"`
-	Failed       int64           `json:"failed"`
-	Errors       []copyErrorJSON `json:"errors"`
-	Warnings     []string        `json:"warnings"`
+	// Device is empty for this machine.
+	Device string `json:"device"`
+	// State is `done`, `failed`, `offline` or `denied`.
+	State   string `json:"state"`
+	Files   int64  `json:"files"`
+	Folders int64  `json:"folders"`
+	Links   int64  `json:"links"`
+	Bytes   int64  `json:"bytes"`
+	// ResumedBytes is the part of `bytes` that was already there.
+	ResumedBytes int64 `json:"resumed_bytes"`
+	Reconnects   int   `json:"reconnects"`
+	// Failed counts the errors.
+	Failed int64 `json:"failed"`
+	// Errors lists the first hundred.
+	Errors   []copyErrorJSON `json:"errors"`
+	Warnings []string        `json:"warnings"`
 }
 
 type copyErrorJSON struct {
@@ -58,6 +63,7 @@ func (a *app) printCopies(results []transfer.Result, took time.Duration, many, q
 		for _, r := range results {
 			list = append(list, copyJSONOf(r))
 		}
+		// JSON of cp: There is one result for each target.
 		return a.printJSON(map[string]any{"results": list, "seconds": took.Round(time.Millisecond).Seconds()})
 	}
 	var rows [][]string

@@ -36,6 +36,7 @@ times for a crisis. Backups, checks and remediations go on.`,
 				a.say("warning: no controller answers, so this is as of %s, and other crises may have begun since", clock(millis(r.GetAsOf())))
 			}
 			if a.json {
+				// JSON of crisis.
 				return a.printJSON(nonNil(mapped(r.GetCrises(), crisisOf)))
 			}
 			if len(r.GetCrises()) == 0 {
@@ -77,6 +78,7 @@ func (a *app) changingCrisis(cmd *cobra.Command, req *crisisv1.ChangeCrisisReque
 		case err != nil:
 			return err
 		case a.json:
+			// JSON of crisis start, crisis essential, crisis hold, crisis end.
 			return a.printJSON(crisisOf(r))
 		case req.GetDryRun():
 			defer a.say("Dry run: nothing was changed.")
@@ -197,6 +199,7 @@ func (a *app) printCrisis(c *crisisv1.Crisis) error {
 }
 
 type crisisJSON struct {
+	// Customer is empty if the crisis is for everybody.
 	Customer  string          `json:"customer"`
 	Reason    string          `json:"reason"`
 	Author    string          `json:"author"`
@@ -209,9 +212,10 @@ type essentialJSON struct {
 	Job      string `json:"job"`
 	Title    string `json:"title"`
 	Deadline string `json:"deadline"`
-	State    string `json:"state"`
-	Done     uint32 `json:"done"`
-	Targets  uint32 `json:"targets"`
+	// State is one of [the states of a job](jobs.md#states).
+	State   string `json:"state"`
+	Done    uint32 `json:"done"`
+	Targets uint32 `json:"targets"`
 }
 
 func crisisOf(c *crisisv1.Crisis) crisisJSON {

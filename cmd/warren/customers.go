@@ -15,12 +15,15 @@ import (
 )
 
 type customerJSON struct {
-	Code     string  `json:"code"`
-	Name     string  `json:"name"`
-	Machines uint32  `json:"machines"`
-	Online   uint32  `json:"online"`
-	Unknown  uint32  `json:"unknown"`
-	Alerts   *uint32 `json:"alerts"`
+	Code string `json:"code"`
+	Name string `json:"name"`
+	// Machines includes devices without an agent.
+	Machines uint32 `json:"machines"`
+	Online   uint32 `json:"online"`
+	// Unknown counts the machines of which this one cannot tell whether they are online.
+	Unknown uint32 `json:"unknown"`
+	// Alerts counts the alerts that fire, and is null where no controller answered.
+	Alerts *uint32 `json:"alerts"`
 }
 
 func customerOf(c *customerv1.Customer) customerJSON {
@@ -56,6 +59,7 @@ A customer is a boundary: nobody sees or reaches one without a grant on it.`,
 			all := mapped(r.GetCustomers(), customerOf)
 			switch {
 			case a.json:
+				// JSON of customers.
 				return a.printJSON(nonNil(all))
 			case len(all) == 0:
 				a.say("There are no customers that you may see. An admin adds one with: %s customers add CODE --name NAME", a.self())
@@ -79,11 +83,12 @@ func (a *app) completeCustomer(cmd *cobra.Command, _ []string, _ string) ([]stri
 }
 
 type agreementJSON struct {
-	Language     string  `json:"language"`
-	Timezone     string  `json:"timezone"`
+	Language string `json:"language"`
+	Timezone string `json:"timezone"`
+	// Availability is in percent.
 	Availability float64 `json:"availability_target"`
 	Contact      string  `json:"contact"`
-	// These are the deadlines of tickets outside a crisis.
+	// AnswerHours and `critical_answer_hours` are the deadlines of tickets outside a crisis.
 	AnswerHours         uint64 `json:"answer_hours"`
 	CriticalAnswerHours uint64 `json:"critical_answer_hours"`
 }
@@ -119,6 +124,7 @@ func (a *app) showCustomer(ctx context.Context, c *client.Local, args []string) 
 	one := customerOf(r.GetCustomer())
 	profile := agreementOf(r.GetCustomer().GetProfile())
 	if a.json {
+		// JSON of customers show, customers set.
 		return a.printJSON(struct {
 			customerJSON
 			agreementJSON

@@ -27,14 +27,17 @@ type cutPacketsJSON struct {
 }
 
 type addedCustomerJSON struct {
-	Code   string             `json:"code"`
-	Name   string             `json:"name"`
+	Code string `json:"code"`
+	Name string `json:"name"`
+	// First means that this is the first customer, which makes customers boundaries.
 	First  bool               `json:"first"`
 	DryRun bool               `json:"dry_run"`
 	Labels []carriedLabelJSON `json:"labels"`
-	Cut    []cutPacketsJSON   `json:"cut"`
-	Notes  []string           `json:"notes"`
+	// Cut lists the grants that no longer let packets pass between customers.
+	Cut   []cutPacketsJSON `json:"cut"`
+	Notes []string         `json:"notes"`
 
+	// Unchanged means that [`--replace`](automation.md#setup-that-can-be-repeated) had nothing to sign.
 	Unchanged bool `json:"unchanged,omitempty"`
 }
 
@@ -78,6 +81,7 @@ then shows what becomes of the labels, sites and grants that you have, and asks.
 		}
 		switch {
 		case a.json:
+			// JSON of customers add.
 			return a.printJSON(added)
 		case added.Unchanged:
 			a.say("Nothing changes: the customer %s has these settings.", added.Code)

@@ -79,6 +79,7 @@ Next: in another terminal, run the third example.`,
 				}
 				state := s.TechnicianState()
 				if a.json {
+					// JSON of demo env.
 					return a.printJSON(map[string]string{"WARREN_STATE": state})
 				}
 				_, err = fmt.Fprintf(a.out, "export WARREN_STATE=%s\n", shellword.Quote(state))
@@ -128,6 +129,8 @@ func (a *app) askDemo(ctx context.Context, dir, command string) error {
 		return err
 	}
 	if a.json {
+		// JSON of demo status, demo start, demo stop: A node's `state` is its state folder. Only
+		// `demo --tour` prints `tour`.
 		return a.printJSON(s)
 	}
 	return a.demoTable(s)
@@ -156,6 +159,7 @@ func demoDirFlag(s demo.Status) string {
 // tryThis says what the demo is good for.
 func (a *app) tryThis(s demo.Status) {
 	if a.json {
+		// JSON of demo: A node's `state` is its state folder. Only `demo --tour` prints `tour`.
 		_ = a.printJSON(s)
 		return
 	}
@@ -240,6 +244,8 @@ func (a *app) tryThis(s demo.Status) {
 // introduceTour prints the console's address, what is not real, and six things to try.
 func (a *app) introduceTour(s demo.Status) {
 	if a.json {
+		// JSON of demo --tour: The command prints this once the tour is ready. `console` is the console's
+		// one-time address, and `no_backup` says why the tour has no backup, or is empty.
 		_ = a.printJSON(s)
 		return
 	}

@@ -17,15 +17,18 @@ import (
 
 // agentlessJSON has the keys that only a device without an agent has.
 type agentlessJSON struct {
+	// Class is there only for a device without an agent, as are `source`, `kind`, `target`, `poller` and
+	// `reason`.
 	Class  string `json:"class"`
 	Source string `json:"source"`
 	Kind   string `json:"kind"`
 	Target string `json:"target"`
 	Poller string `json:"poller"`
 	Reason string `json:"reason"`
-	// Stopped is set for a virtual machine that somebody has stopped, and Member where one runs on it.
-	Stopped bool   `json:"stopped,omitempty"`
-	Member  string `json:"member,omitempty"`
+	// Stopped means that somebody has stopped this virtual machine.
+	Stopped bool `json:"stopped,omitempty"`
+	// Member is the ID of the member that runs on this virtual machine.
+	Member string `json:"member,omitempty"`
 }
 
 func agentlessOf(hit *fleetv1.SearchHit) *agentlessJSON {

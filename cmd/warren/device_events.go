@@ -12,19 +12,22 @@ import (
 const grepHelp = "list the events that hold each of these `WORDS`"
 
 type deviceEventJSON struct {
-	// Device is set in a list of several devices' events.
-	Device   string `json:"device,omitempty"`
-	Time     string `json:"time"`
-	Kind     string `json:"kind"`
-	Subject  string `json:"subject"`
-	Before   string `json:"before"`
-	After    string `json:"after"`
-	Summary  string `json:"summary"`
+	// Device is there in the list of `devices`, and not in that of `device`.
+	Device  string `json:"device,omitempty"`
+	Time    string `json:"time"`
+	Kind    string `json:"kind"`
+	Subject string `json:"subject"`
+	Before  string `json:"before"`
+	After   string `json:"after"`
+	Summary string `json:"summary"`
+	// Severity is there for traps, syslog lines and log entries.
 	Severity string `json:"severity,omitempty"`
-	// Origin, Method and Count are those of a login, and Difference is that of a firewall's rules.
-	Origin     string   `json:"origin,omitempty"`
-	Method     string   `json:"method,omitempty"`
-	Count      uint32   `json:"count,omitempty"`
+	// Origin, `method` and `count` are there for [logins](posture.md#logins-and-changes-that-matter), where
+	// they apply.
+	Origin string `json:"origin,omitempty"`
+	Method string `json:"method,omitempty"`
+	Count  uint32 `json:"count,omitempty"`
+	// Difference has the lines that differ in a changed firewall.
 	Difference []string `json:"difference,omitempty"`
 }
 
@@ -82,6 +85,7 @@ func (a *app) searchEvents(ctx context.Context, c *client.Local, query, customer
 	}
 	switch {
 	case a.json:
+		// JSON of devices --events, devices --grep: The newest event comes first.
 		return a.printJSON(out)
 	case narrowed && len(req.GetNodes()) == 0:
 		a.say("No machine matches.")

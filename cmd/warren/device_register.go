@@ -15,12 +15,13 @@ import (
 
 // componentJSON is what the register says of a device.
 type componentJSON struct {
-	ID           string   `json:"id"`
-	Holder       string   `json:"holder"`
+	ID     string `json:"id"`
+	Holder string `json:"holder"`
+	// WarrantyEnds is a day, such as `2027-01-26`, or empty.
 	WarrantyEnds string   `json:"warranty_ends"`
 	Contracts    []string `json:"contracts"`
 	NeededBy     []string `json:"needed_by"`
-	// Note says why all this is unknown, old or incomplete.
+	// Note says why the other keys are unknown, old or incomplete.
 	Note string `json:"note"`
 }
 

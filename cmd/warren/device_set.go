@@ -27,17 +27,26 @@ type recordChangeJSON struct {
 	Fields []fieldJSON `json:"fields"`
 }
 
+// editedJSON keeps the empty Behind for programs that read it.
 type editedJSON struct {
-	DryRun      bool               `json:"dry_run"`
-	Revision    uint64             `json:"revision"`
-	Records     []recordChangeJSON `json:"records"`
-	Access      []string           `json:"access"`
-	Allowed     []changeJSON       `json:"allowed"`
-	Denied      []changeJSON       `json:"denied"`
-	Behind      []string           `json:"behind"` // always empty, and kept for programs that read it
-	StoppedJobs []stoppedJobJSON   `json:"stopped_jobs,omitempty"`
-	MovedStores []movedStoreJSON   `json:"moved_stores,omitempty"`
-	Keys        []string           `json:"keys,omitempty"`
+	DryRun bool `json:"dry_run"`
+	// Revision is 0 if nothing was changed.
+	Revision uint64             `json:"revision"`
+	Records  []recordChangeJSON `json:"records"`
+	// Access says in sentences who gains or loses access.
+	Access []string `json:"access"`
+	// Allowed and `denied` are as in [policy diff](#policy-diff).
+	Allowed []changeJSON `json:"allowed"`
+	Denied  []changeJSON `json:"denied"`
+	// Behind is always empty.
+	Behind []string `json:"behind"`
+	// StoppedJobs lists the jobs that a change of customer stops.
+	StoppedJobs []stoppedJobJSON `json:"stopped_jobs,omitempty"`
+	// MovedStores lists the stores whose backups a change of customer takes along.
+	MovedStores []movedStoreJSON `json:"moved_stores,omitempty"`
+	// Keys has a sentence for each [machine with keys](policy.md#machines-that-hold-keys) whose new name a
+	// grant has.
+	Keys []string `json:"keys,omitempty"`
 }
 
 func newDeviceSet(a *app) *cobra.Command {
@@ -160,6 +169,7 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 		out := editedOf(effect, revision, dry)
 		out.StoppedJobs = stopped
 		out.MovedStores = movedStores
+		// JSON of device set.
 		return a.printJSON(out)
 	}
 	return nil

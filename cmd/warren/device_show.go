@@ -22,15 +22,17 @@ const recentEvents, allEvents = 5, 10_000
 
 type describedJSON struct {
 	deviceJSON
+	// Events begins with the newest.
 	Events []deviceEventJSON `json:"events"`
-	// EventsWholeAfter is absent unless older events are missing.
+	// EventsWholeAfter is there if some events up to that time are missing.
 	EventsWholeAfter *string `json:"events_whole_after,omitempty"`
-	// Values are a sensor's, by name.
+	// Values has a sensor's readings by name, such as `{"temperature": 21.5}`.
 	Values map[string]float64 `json:"values,omitzero"`
-	// Linked is the name of a virtual machine's member, or of a member's virtual machine.
-	Linked   string `json:"linked,omitempty"`
-	IsSource bool   `json:"is_source,omitempty"`
-	// Register is absent where the caller may not read it, or it says nothing of the device.
+	// Linked names the member that runs on a virtual machine, or the virtual machine that a member runs on.
+	Linked string `json:"linked,omitempty"`
+	// IsSource means that this is a source with many devices.
+	IsSource bool `json:"is_source,omitempty"`
+	// Register is there if the register says something of the device and you may read it.
 	Register *componentJSON `json:"register,omitempty"`
 }
 
@@ -72,6 +74,7 @@ broker or a cloud account shows the state and the events of that source.`,
 				return err
 			case a.json:
 				d.component = componentOf(ctx, c, d)
+				// JSON of device: Here `inventory` also has the fields of the types `map` and `objects`.
 				return a.printJSON(d.json())
 			case len(wanted) == 0:
 				d.alerts = firingAlerts(ctx, c, d.GetHit())

@@ -16,29 +16,58 @@ import (
 )
 
 type deviceJSON struct {
-	ID          string   `json:"id"`
-	Name        string   `json:"name"`
-	Role        string   `json:"role"`
-	Addresses   []string `json:"addresses"`
-	Tags        []string `json:"tags"`
-	Site        string   `json:"site"`
-	Customer    string   `json:"customer"`
-	Ownership   string   `json:"ownership"`
-	Support     string   `json:"support,omitempty"`
-	Owner       string   `json:"owner"`
-	Online      bool     `json:"online"`
-	Revoked     bool     `json:"revoked"`
-	Joined      string   `json:"joined"`
-	Expires     string   `json:"expires"`
-	Final       bool     `json:"final,omitempty"`
-	Unconfirmed bool     `json:"unconfirmed,omitempty"`
-	Removed     bool     `json:"removed,omitempty"`
-	State       string   `json:"state"`
-	Asleep      bool     `json:"asleep"`
-	Routes      []string `json:"routes"`
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// Role is `client` for a WireGuard client, and `agentless` for a
+	// [device without an agent](monitoring.md#devices-without-an-agent).
+	Role      string   `json:"role"`
+	Addresses []string `json:"addresses"`
+	Tags      []string `json:"tags"`
+	Site      string   `json:"site"`
+	Customer  string   `json:"customer"`
+	Ownership string   `json:"ownership"`
+	// Support is the [level of support](byod.md#levels-of-support) of a private machine, if it has one.
+	Support string `json:"support,omitempty"`
+	Owner   string `json:"owner"`
+	Online  bool   `json:"online"`
+	Revoked bool   `json:"revoked"`
+	Joined  string `json:"joined"`
+	Expires string `json:"expires"`
+	// Final means that the membership ends at `expires` and cannot be renewed: the machine was let in for a
+	// time, or a manager has removed it.
+	Final bool `json:"final,omitempty"`
+	// Unconfirmed means that the machine is [unconfirmed](members.md#links-of-over-seven-days).
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	// Removed means that a manager has removed the machine.
+	Removed bool `json:"removed,omitempty"`
+	// State is one of the following. A device without an agent is only `online`, `offline` or `unknown`.
+	// - `online`: the machine answers.
+	// - `offline`: it was asked and does not answer, or it sleeps.
+	// - `no-access`: the policy does not let this machine connect to it.
+	// - `not-asked`: nobody has asked it since this node started.
+	// - `unknown`: this node reaches no other machine, or not the gateway of a WireGuard client, so it cannot
+	//   tell.
+	// - `expired`: a membership [was not renewed](members.md#expired-machines), a WireGuard client is past
+	//   its expiry, or a machine with `final` is past `expires`.
+	// - `revoked`: the machine is no longer a member.
+	State string `json:"state"`
+	// Asleep means that the machine is offline because it [sleeps](sleep.md).
+	Asleep bool `json:"asleep"`
+	// Routes lists the own and the virtual prefix of each LAN that a gateway serves.
+	Routes []string `json:"routes"`
 
-	Inventory      json.RawMessage `json:"inventory"`
-	InventoryState string          `json:"inventory_state"`
+	// Inventory is an object that has each field under the path that [expressions](monitoring.md#search) use:
+	// `device.os.name` is `inventory.os.name`. An unknown value is null, and an unknown list is empty. Only a
+	// device without an agent has the fields that `devices --fields` lists from `class` on.
+	Inventory json.RawMessage `json:"inventory"`
+	// InventoryState is `reported`, or says why `inventory` is null:
+	// - `no-agent`: it is a WireGuard client.
+	// - `nothing-yet`: the machine has only just joined, or no poller has read the device.
+	// - `not-asked`: the owner of a private machine has not answered.
+	// - `not-shared`: the owner of a private machine has declined.
+	// - `no-access`: you may not read it, no technician works from here, or the machine was revoked.
+	// - `no-controller`: no controller answered within three seconds.
+	InventoryState string `json:"inventory_state"`
 
 	*agentlessJSON
 }
@@ -183,6 +212,7 @@ func (a *app) printDevicesJSON(hits []*fleetv1.SearchHit) error {
 	for _, hit := range hits {
 		out = append(out, deviceOf(hit))
 	}
+	// JSON of devices, sensors, vms.
 	return a.printJSON(out)
 }
 
@@ -228,19 +258,28 @@ func (a *app) printDeviceCounts(field string, counts []*fleetv1.SearchCount) err
 		rows = append(rows, []string{dash(c.GetValue()), fmt.Sprint(c.GetCount())})
 	}
 	if a.json {
+		// JSON of devices --count-by, sensors --count-by, vms --count-by: Each key is a value of the field.
+		// The key `""` counts the machines whose field is empty or unknown.
 		return a.printJSON(out)
 	}
 	return a.table([]string{strings.ToUpper(field), "DEVICES"}, rows)
 }
 
+type searchFieldJSON struct {
+	Field   string `json:"field"`
+	Type    string `json:"type"`
+	Meaning string `json:"meaning"`
+}
+
 func (a *app) printSearchFields() error {
-	var out []map[string]string
+	var out []searchFieldJSON
 	var rows [][]string
 	for _, f := range client.SearchFields() {
-		out = append(out, map[string]string{"field": f.GetPath(), "type": f.GetType(), "meaning": f.GetHelp()})
+		out = append(out, searchFieldJSON{Field: f.GetPath(), Type: f.GetType(), Meaning: f.GetHelp()})
 		rows = append(rows, []string{f.GetPath(), f.GetType(), f.GetHelp()})
 	}
 	if a.json {
+		// JSON of devices --fields.
 		return a.printJSON(out)
 	}
 	return a.table([]string{"FIELD", "TYPE", "MEANING"}, rows)

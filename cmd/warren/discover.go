@@ -15,7 +15,8 @@ import (
 )
 
 type discoveredJSON struct {
-	Address   string   `json:"address"`
+	Address string `json:"address"`
+	// Addresses are the device's further addresses.
 	Addresses []string `json:"addresses"`
 	MAC       string   `json:"mac"`
 	Maker     string   `json:"maker"`
@@ -23,7 +24,9 @@ type discoveredJSON struct {
 	Model     string   `json:"model"`
 	Class     string   `json:"class"`
 	Ports     []uint32 `json:"ports"`
-	FoundBy   []string `json:"found_by"`
+	// FoundBy has the ways in which the device was found, such as `arp`, `ping`, `snmp` and `tcp`.
+	FoundBy []string `json:"found_by"`
+	// Kind and `target` are what `discover adopt` would add, and are empty where nothing can be polled.
 	Kind      string   `json:"kind"`
 	Target    string   `json:"target"`
 	Site      string   `json:"site"`
@@ -34,8 +37,9 @@ type discoveredJSON struct {
 }
 
 type sweepJSON struct {
-	Site    string `json:"site"`
-	Subnet  string `json:"subnet"`
+	Site   string `json:"site"`
+	Subnet string `json:"subnet"`
+	// Every is a duration such as `1h`, or `off`.
 	Every   string `json:"every"`
 	Problem string `json:"problem"`
 }
@@ -140,6 +144,7 @@ func (a *app) printDiscovered(res *agentlessv1.DiscoverResponse) error {
 	}
 	switch {
 	case a.json:
+		// JSON of discover: A subnet that was not swept is named on standard error.
 		return a.printJSON(out)
 	case len(res.GetSweeps()) == 0:
 		a.say("There is no signed route or subnet. To add one: warren gateway routes add SUBNET")
@@ -178,6 +183,7 @@ func (a *app) scheduleSweeps(ctx context.Context, c *client.Local, req *agentles
 		rows = append(rows, []string{dash(one.Site), one.Subnet, one.Every, note})
 	}
 	if a.json {
+		// JSON of discover --every.
 		return a.printJSON(out)
 	}
 	return a.table([]string{"SITE", "SUBNET", "EVERY", "NOTE"}, rows)
@@ -262,6 +268,7 @@ func (a *app) printAdoptions(req *agentlessv1.AdoptRequest, results []*agentless
 	}
 	switch {
 	case a.json:
+		// JSON of discover adopt.
 		err = a.printJSON(out)
 	case len(rows) == 0:
 		a.say("Nothing to adopt: the last sweep has found no host that is neither a member nor polled.")

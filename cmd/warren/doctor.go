@@ -37,6 +37,7 @@ nothing could be tried.`,
 			}
 			list := examine(cmd.Context(), d)
 			if a.json {
+				// JSON of doctor: [Troubleshooting](troubleshooting.md#what-doctor-checks) lists the checks.
 				err = a.printJSON(list)
 			} else {
 				err = a.printFindings(list)

@@ -77,6 +77,9 @@ func (a *app) selfTest(ctx context.Context, cfg selftest.Config) error {
 // printSelfTest cuts no line to the terminal's width, since the report is for pasting.
 func (a *app) printSelfTest(r selfTestJSON) error {
 	if a.json {
+		// JSON of doctor --on: The `result` of a [check](troubleshooting.md#test-a-device) is `passed`,
+		// `failed` or `not-tried`. `version` and `system` are the device's, and are empty where they are
+		// unknown.
 		return a.printJSON(r)
 	}
 	lines := []string{

@@ -36,6 +36,7 @@ func newDown(a *app) *cobra.Command {
 				return err
 			}
 			if a.json {
+				// JSON of down: `state` is the state folder.
 				return a.printJSON(map[string]string{"state": string(d)})
 			}
 			return nil

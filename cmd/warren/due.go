@@ -18,30 +18,37 @@ import (
 )
 
 type dueJSON struct {
-	Kind     string    `json:"kind,omitempty"`
-	Date     *string   `json:"date"`
-	Days     *int32    `json:"days"`
-	Missing  []string  `json:"missing"`
-	Table    string    `json:"table"`
-	ID       string    `json:"id"`
-	Customer string    `json:"customer"`
-	Name     string    `json:"name"`
-	Party    string    `json:"party"`
-	Term     *termJSON `json:"term,omitempty"`
+	// Kind is `notice`, `renewal`, `end`, `licence`, `warranty`, `loan` or `decision`. It is absent with
+	// `--contracts`.
+	Kind string `json:"kind,omitempty"`
+	// Date is a day, such as `2027-01-26`, or null where it is unknown.
+	Date *string `json:"date"`
+	// Days counts from today, and is negative for what is overdue. It is null where `date` is.
+	Days *int32 `json:"days"`
+	// Missing names the fields without which the date is unknown.
+	Missing  []string `json:"missing"`
+	Table    string   `json:"table"`
+	ID       string   `json:"id"`
+	Customer string   `json:"customer"`
+	Name     string   `json:"name"`
+	Party    string   `json:"party"`
+	// Term is there only for a contract.
+	Term *termJSON `json:"term,omitempty"`
 }
 
 type termJSON struct {
-	Ends        string     `json:"ends,omitempty"`
-	Renews      bool       `json:"renews"`
-	NoticeBy    string     `json:"notice_by,omitempty"`
-	NoticeEnds  string     `json:"notice_ends,omitempty"`
+	Ends       string `json:"ends,omitempty"`
+	Renews     bool   `json:"renews"`
+	NoticeBy   string `json:"notice_by,omitempty"`
+	NoticeEnds string `json:"notice_ends,omitempty"`
+	// Missed is this term's deadline for notice, once that has passed.
 	Missed      string     `json:"missed,omitempty"`
 	Cancelled   bool       `json:"cancelled"`
 	Ended       bool       `json:"ended"`
 	Missing     []string   `json:"missing"`
 	YearlyCost  *moneyJSON `json:"yearly_cost"`
 	CostUnknown bool       `json:"cost_unknown"`
-	// RenewalUnknown says that Renews is false only because no field tells.
+	// RenewalUnknown means that no field says whether the contract renews. `renews` is false then.
 	RenewalUnknown bool `json:"renewal_unknown,omitempty"`
 }
 
@@ -124,6 +131,7 @@ A deadline that cannot be worked out is listed as unknown, with what it lacks.`,
 func (a *app) printDue(r *registerv1.DueResponse) error {
 	switch {
 	case a.json:
+		// JSON of due: [What is due](due.md) has the rules.
 		return a.printJSON(nonNil(mapped(r.GetItems(), dueOf)))
 	case len(r.GetItems()) == 0:
 		a.say("The register has no date in that time. To look further ahead: %s due --within 365d", a.self())
@@ -200,6 +208,7 @@ func (a *app) sayCosts(r *registerv1.DueResponse) {
 func (a *app) printContracts(r *registerv1.DueResponse) error {
 	switch {
 	case a.json:
+		// JSON of due --contracts: Here `date` is the next deadline for notice, or else the end of the term.
 		return a.printJSON(struct {
 			Contracts    []dueJSON    `json:"contracts"`
 			YearlyCosts  []*moneyJSON `json:"yearly_costs"`
@@ -249,9 +258,11 @@ func contractTerm(ctx context.Context, c *client.Local, row *registerv1.Row) (_ 
 
 func (a *app) saveCalendar(r *registerv1.DueResponse, file string) (err error) {
 	out := struct {
-		File    string `json:"file"`
+		File string `json:"file"`
+		// Content has the calendar if the file is `-`.
 		Content string `json:"content"`
 		Events  uint32 `json:"events"`
+		// Unknown counts the unknown dates, which the calendar lacks.
 		Unknown uint32 `json:"unknown"`
 	}{Events: r.GetDated() - r.GetOmitted(), Unknown: r.GetUnknown()}
 	switch {
@@ -266,6 +277,7 @@ func (a *app) saveCalendar(r *registerv1.DueResponse, file string) (err error) {
 	case err != nil:
 		return err
 	case a.json:
+		// JSON of due --calendar.
 		return a.printJSON(out)
 	case file != "-":
 		a.say("Saved %s as %s.", count(uint64(out.Events), "event"), file)
