@@ -94,9 +94,11 @@ disagree about those, --from names the member to believe.`,
 // rescued says what became of the mesh, and what is left to do.
 func (a *app) rescued(mesh, name string, removed []string, dry bool, word string) error {
 	if a.json {
+		// JSON of controllers recover, restore.
 		return a.printJSON(struct {
-			Mesh    string   `json:"mesh"`
-			Node    string   `json:"node"`
+			Mesh string `json:"mesh"`
+			Node string `json:"node"`
+			// Removed names the other controllers, which are controllers no longer.
 			Removed []string `json:"removed"`
 			DryRun  bool     `json:"dry_run"`
 		}{mesh, name, nonNil(removed), dry})

@@ -38,14 +38,16 @@ register can be read while the controllers are down.`,
 		}
 		a.sayFreshness(r.GetFreshness())
 		type tableJSON struct {
-			Table  string   `json:"table"`
-			Rows   uint32   `json:"rows"`
+			Table string `json:"table"`
+			Rows  uint32 `json:"rows"`
+			// Fields are the keys of the table's fields.
 			Fields []string `json:"fields"`
 		}
 		all := mapped(r.GetTables(), func(t *registerv1.Table) tableJSON {
 			return tableJSON{t.GetName(), t.GetRows(), mapped(t.GetFields(), (*registerv1.Field).GetKey)}
 		})
 		if a.json {
+			// JSON of register.
 			return a.printJSON(all)
 		}
 		return a.table([]string{"TABLE", "ROWS"}, mapped(all, func(t tableJSON) []string { return []string{t.Table, fmt.Sprint(t.Rows)} }))
@@ -148,6 +150,7 @@ func newRegisterList(a *app) *cobra.Command {
 		case err != nil:
 			return err
 		case a.json:
+			// JSON of register list.
 			return a.printJSON(nonNil(mapped(all, rowOf)))
 		case len(all) == 0 && req.GetSearch() == "" && len(*where) == 0:
 			a.say("There are no %s yet. Add one with: %s register set %[1]s name=NAME\nOr bring a spreadsheet: %[2]s register import %[1]s FILE", table.Name, a.self())
@@ -240,6 +243,7 @@ func newRegisterSearch(a *app) *cobra.Command {
 			return err
 		}
 		type hitJSON struct {
+			// Table is `devices` for a device that was found without a row.
 			Table    string `json:"table"`
 			ID       string `json:"id"`
 			Customer string `json:"customer"`
@@ -264,6 +268,7 @@ func newRegisterSearch(a *app) *cobra.Command {
 		}
 		switch {
 		case a.json:
+			// JSON of register search.
 			return a.printJSON(hits)
 		case len(hits) == 0:
 			a.say("No row and no device matches.")

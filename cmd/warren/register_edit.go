@@ -74,6 +74,7 @@ func (a *app) setRow(ctx context.Context, c *client.Local, req *registerv1.SetRo
 		return fault.New(fault.Conflict, "%s has changed %s meanwhile: %s", conflicts[0].GetAuthor(), name, printable(strings.Join(both, "; "))).
 			Try("--revision %d to replace theirs", r.GetRow().GetRevision())
 	case a.json:
+		// JSON of register set.
 		return a.printJSON(rowOf(r.GetRow()))
 	case r.GetAdded() && name == r.GetRow().GetId():
 		a.say("Added %s to the %s.", name, r.GetRow().GetTable())
@@ -126,6 +127,8 @@ device that names the person as its owner does so for good, in the trust log.`
 			}
 			return what, nil
 		}, func() any {
+			// JSON of register remove, register erase: `others` has the IDs of the other rows that lose text or
+			// history.
 			return map[string]any{"id": r.GetRow().GetId(), "others": nonNil(mapped(r.GetOthers(), (*registerv1.Row).GetId)), "dry_run": *dry}
 		})
 	})
@@ -133,15 +136,19 @@ device that names the person as its owner does so for good, in the trust log.`
 }
 
 type rowChangeJSON struct {
-	Change      string              `json:"change"`
-	Time        time.Time           `json:"time"`
-	Author      string              `json:"author"`
-	Cause       string              `json:"cause"`
-	Rows        uint32              `json:"rows"`
-	Table       string              `json:"table"`
-	ID          string              `json:"id"`
-	Name        string              `json:"name"`
-	Revision    uint32              `json:"revision"`
+	// Change is the ID that `register undo` takes.
+	Change string    `json:"change"`
+	Time   time.Time `json:"time"`
+	Author string    `json:"author"`
+	// Cause is `edit`, `import`, `remove`, `erase`, `undo`, `loan` or `lost`.
+	Cause string `json:"cause"`
+	// Rows is how many rows the change has written. The keys from `table` on are about the first of them.
+	Rows     uint32 `json:"rows"`
+	Table    string `json:"table"`
+	ID       string `json:"id"`
+	Name     string `json:"name"`
+	Revision uint32 `json:"revision"`
+	// Effect is `added`, `changed`, `removed`, `erased`, or `unknown` where the version before is gone.
 	Effect      string              `json:"effect"`
 	Differences []rowDifferenceJSON `json:"differences"`
 }
@@ -194,6 +201,7 @@ func newRegisterHistory(a *app) *cobra.Command {
 		all := mapped(r.GetChanges(), rowChangeOf)
 		switch {
 		case a.json:
+			// JSON of register history.
 			return a.printJSON(nonNil(all))
 		case len(all) == 0:
 			a.say("Nothing was written there yet.")
@@ -247,6 +255,8 @@ changed since stays, and is named.`,
 			}
 		}
 		if a.json {
+			// JSON of register undo: `undone` is the ID of the change, `restored` counts the rows that get their
+			// earlier values, and `removed` those that it had added. `kept` says what stays as it is, and why.
 			return a.printJSON(map[string]any{"undone": undone.Change, "restored": r.GetRestored(), "removed": r.GetRemoved(), "kept": nonNil(r.GetKept()), "dry_run": *dry})
 		}
 		a.say("%s %s: %d restored, %d removed.", did, what, r.GetRestored(), r.GetRemoved())

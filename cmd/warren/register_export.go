@@ -16,10 +16,12 @@ import (
 )
 
 type exportJSON struct {
-	Table   string `json:"table"`
-	Format  string `json:"format"`
-	Rows    uint32 `json:"rows"`
-	File    string `json:"file"`
+	Table string `json:"table"`
+	// Format is `csv` or `xlsx`.
+	Format string `json:"format"`
+	Rows   uint32 `json:"rows"`
+	File   string `json:"file"`
+	// Content has the CSV if no file was named. With `--json`, a workbook needs a file.
 	Content string `json:"content"`
 }
 
@@ -91,6 +93,7 @@ guards text that a spreadsheet would take for a number or a formula.`,
 		case err != nil:
 			return err
 		case a.json:
+			// JSON of register export.
 			return a.printJSON(out)
 		case out.Rows == 0:
 			a.say("There is no row to export, so the file has only the headings.")

@@ -41,16 +41,50 @@ func (a *app) showImpact(ctx context.Context, c *client.Local, args []string, cu
 	if !a.json {
 		return writeLines(a.out, impactLines(r))
 	}
-	return a.printJSON(map[string]any{
-		"row": briefRowOf(r.GetRow()), "critical": r.GetCritical(), "missing": r.GetMissing(),
-		"operations": mapped(r.GetOperations(), briefRowOf), "total_operations": r.GetTotalOperations(),
-		"stops": mapped(r.GetStops(), briefRowOf), "total_stops": r.GetTotalStops(),
-		"needs": mapped(r.GetNeeds(), briefRowOf), "total_needs": r.GetTotalNeeds(),
-		"unsupported": mapped(r.GetUnsupported(), briefRowOf), "total_unsupported": r.GetTotalUnsupported(),
-		"cycles": mapped(r.GetCycles(), func(c *registerv1.DependencyCycle) any {
-			return map[string]any{"rows": mapped(c.GetRows(), briefRowOf), "length": c.GetLength()}
+	// JSON of register show --impact.
+	return a.printJSON(impactOf(r))
+}
+
+type impactJSON struct {
+	Row briefRowJSON `json:"row"`
+	// Critical says that the row is critical, or one that stops with it.
+	Critical bool `json:"critical"`
+	// Missing counts the needs whose rows are gone or hidden.
+	Missing uint32 `json:"missing"`
+	// Operations are the business operations that stop if the row fails, with the critical ones first.
+	Operations []briefRowJSON `json:"operations"`
+	// Stops and `needs` are trees in preorder: a row's parent is the nearest one before it with a smaller
+	// `depth`, and `field` links the two. No other rows have these two keys.
+	Stops []briefRowJSON `json:"stops"`
+	Needs []briefRowJSON `json:"needs"`
+	// Unsupported is hardware that runs on without its vendor or contract.
+	Unsupported []briefRowJSON        `json:"unsupported"`
+	Cycles      []dependencyCycleJSON `json:"cycles"`
+	// TotalOperations and the other totals count all rows, while each list has at most 1,000.
+	TotalOperations  uint32 `json:"total_operations"`
+	TotalStops       uint32 `json:"total_stops"`
+	TotalNeeds       uint32 `json:"total_needs"`
+	TotalUnsupported uint32 `json:"total_unsupported"`
+}
+
+type dependencyCycleJSON struct {
+	// Rows has up to 20 of the cycle's `length` rows. Each needs the next, and the last of the cycle needs the
+	// first.
+	Rows   []briefRowJSON `json:"rows"`
+	Length uint32         `json:"length"`
+}
+
+func impactOf(r *registerv1.GetImpactResponse) impactJSON {
+	return impactJSON{
+		Row: briefRowOf(r.GetRow()), Critical: r.GetCritical(), Missing: r.GetMissing(),
+		Operations: mapped(r.GetOperations(), briefRowOf), TotalOperations: r.GetTotalOperations(),
+		Stops: mapped(r.GetStops(), briefRowOf), TotalStops: r.GetTotalStops(),
+		Needs: mapped(r.GetNeeds(), briefRowOf), TotalNeeds: r.GetTotalNeeds(),
+		Unsupported: mapped(r.GetUnsupported(), briefRowOf), TotalUnsupported: r.GetTotalUnsupported(),
+		Cycles: mapped(r.GetCycles(), func(c *registerv1.DependencyCycle) dependencyCycleJSON {
+			return dependencyCycleJSON{Rows: mapped(c.GetRows(), briefRowOf), Length: c.GetLength()}
 		}),
-	})
+	}
 }
 
 func impactLines(r *registerv1.GetImpactResponse) (lines []string) {

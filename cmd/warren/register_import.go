@@ -137,6 +137,7 @@ func (a *app) importRows(ctx context.Context, c *client.Local, req *registerv1.I
 	allHeld := slices.IndexFunc(v.GetNotes(), isAllHeld)
 	switch {
 	case a.json:
+		// JSON of register import.
 		return v, a.printJSON(importOf(v, change, dry))
 	case allHeld >= 0:
 		reason := printable(v.GetNotes()[allHeld].GetReason())
@@ -259,31 +260,36 @@ func remarkWords(r *registerv1.ImportRemark) string {
 }
 
 type importRemarkJSON struct {
-	Line   uint32   `json:"line"`
-	Column string   `json:"column"`
-	Text   string   `json:"text"`
-	Code   string   `json:"code"`
-	Reason string   `json:"reason"`
-	Lines  []uint32 `json:"lines,omitempty"`
+	Line   uint32 `json:"line"`
+	Column string `json:"column"`
+	Text   string `json:"text"`
+	// Code is a stable word for `reason`.
+	Code   string `json:"code"`
+	Reason string `json:"reason"`
+	// Lines is there where several lines are held back together.
+	Lines []uint32 `json:"lines,omitempty"`
 }
 
 type importColumnJSON struct {
 	Heading string `json:"heading"`
-	Field   string `json:"field"`
+	// Field is the key of a field, `extra` for an extra field, or `-` or `secret` for a column that is left out.
+	Field string `json:"field"`
 }
 
 type importRowJSON struct {
-	Line        uint32              `json:"line"`
-	Name        string              `json:"name"`
-	Customer    string              `json:"customer"`
+	Line     uint32 `json:"line"`
+	Name     string `json:"name"`
+	Customer string `json:"customer"`
+	// Effect is `added` or `changed`.
 	Effect      string              `json:"effect"`
 	Differences []rowDifferenceJSON `json:"differences"`
 }
 
 type importJSON struct {
-	New        uint32             `json:"new"`
-	Changed    uint32             `json:"changed"`
-	Unchanged  uint32             `json:"unchanged"`
+	New       uint32 `json:"new"`
+	Changed   uint32 `json:"changed"`
+	Unchanged uint32 `json:"unchanged"`
+	// Merged counts the lines that are about the same row as another line.
 	Merged     uint32             `json:"merged"`
 	HeldBack   uint32             `json:"held_back"`
 	Problems   []importRemarkJSON `json:"problems"`
@@ -293,9 +299,11 @@ type importJSON struct {
 	Notes      []string           `json:"notes"`
 	Sheet      string             `json:"sheet"`
 	Columns    []importColumnJSON `json:"columns"`
-	Rows       []importRowJSON    `json:"rows"`
-	Change     string             `json:"change"`
-	DryRun     bool               `json:"dry_run"`
+	// Rows has the first 200 changed rows and the first 200 new ones.
+	Rows []importRowJSON `json:"rows"`
+	// Change is the ID for `register undo`, and is empty if nothing was written.
+	Change string `json:"change"`
+	DryRun bool   `json:"dry_run"`
 }
 
 func importOf(v *registerv1.ImportPreview, change string, dry bool) importJSON {

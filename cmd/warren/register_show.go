@@ -18,17 +18,25 @@ import (
 )
 
 type rowJSON struct {
-	ID        string              `json:"id"`
-	Customer  string              `json:"customer"`
-	Fields    map[string]any      `json:"fields"`
-	Links     map[string][]string `json:"links"`
-	Table     string              `json:"table"`
-	Revision  uint32              `json:"revision"`
-	Automatic bool                `json:"automatic"`
-	Facts     *factsJSON          `json:"facts"`
+	ID       string `json:"id"`
+	Customer string `json:"customer"`
+	// Fields leaves out the empty fields. A value is text, a number, a boolean, a date such as `2020-08-01`, or
+	// an amount such as `{"amount": "189.00", "currency": "GBP"}`. A link has its row's name, and a field for
+	// several links has a list of names.
+	Fields map[string]any `json:"fields"`
+	// Links has the IDs of the linked rows, by field.
+	Links    map[string][]string `json:"links"`
+	Table    string              `json:"table"`
+	Revision uint32              `json:"revision"`
+	// Automatic says that nobody has typed the row.
+	Automatic bool `json:"automatic"`
+	// Facts has what a component's device reports, and is null for other rows. Its optional keys are there where
+	// they are known.
+	Facts *factsJSON `json:"facts"`
 }
 
 type factsJSON struct {
+	// Device is the device's ID.
 	Device       string    `json:"device"`
 	Name         string    `json:"name"`
 	State        string    `json:"state"`
@@ -42,6 +50,7 @@ type factsJSON struct {
 }
 
 type moneyJSON struct {
+	// Amount is a decimal number such as `108.00`.
 	Amount   string `json:"amount"`
 	Currency string `json:"currency"`
 }
@@ -166,11 +175,15 @@ func (a *app) showRow(ctx context.Context, c *client.Local, name *registerv1.Row
 		return err
 	}
 	if a.json {
+		// JSON of register show.
 		return a.printJSON(struct {
 			rowJSON
+			// LinkedFrom lists the rows that link to this one, each with the field that has the link.
 			LinkedFrom []backlinkJSON `json:"linked_from"`
-			Term       *termJSON      `json:"term,omitempty"`
-			Seats      *seatsJSON     `json:"seats,omitempty"`
+			// Term is there for a contract.
+			Term *termJSON `json:"term,omitempty"`
+			// Seats is there for a licence. An unknown number in it is null.
+			Seats *seatsJSON `json:"seats,omitempty"`
 		}{rowOf(r.GetRow()), nonNil(links), term, seats})
 	}
 	lines := slices.Concat(rowLines(r.GetRow()), termLines, seats.lines())

@@ -19,12 +19,16 @@ import (
 )
 
 type reportJSON struct {
-	Report   string `json:"report"`
+	Report string `json:"report"`
+	// Format is `html` or `csv`. The reports from the register also have `text`, which is their default without
+	// `--out`.
 	Format   string `json:"format"`
 	Machines uint32 `json:"machines"`
-	Summary  string `json:"summary"`
-	File     string `json:"file"`
-	Content  string `json:"content"`
+	// Summary is the result in words. It also says so if a selector matches nothing.
+	Summary string `json:"summary"`
+	File    string `json:"file"`
+	// Content is the report itself, and is empty if it was written to `file`.
+	Content string `json:"content"`
 }
 
 func newReport(a *app) *cobra.Command {
@@ -77,6 +81,7 @@ Without one, the report covers every machine that you have access to.`,
 				return err
 			}
 			if a.json {
+				// JSON of report.
 				return a.printJSON(out)
 			}
 			a.say("%s", printable(strings.NewReplacer("\u00a0", " ", "\u202f", " ").Replace(r.GetSummary())))
@@ -150,14 +155,19 @@ type scheduleJSON struct {
 	Report   string   `json:"report"`
 	Selector []string `json:"selector"`
 	Format   string   `json:"format"`
-	To       []string `json:"to"`
-	Every    string   `json:"every"`
-	At       string   `json:"at"`
-	Timezone string   `json:"timezone"`
-	Author   string   `json:"author"`
-	Next     string   `json:"next"`
-	Language string   `json:"language"`
-	// Problem says why a receiver would not get the report.
+	// To names the mail receivers.
+	To []string `json:"to"`
+	// Every is `day`, `week` or `month`.
+	Every string `json:"every"`
+	// At is a time of day such as `07:00`.
+	At       string `json:"at"`
+	Timezone string `json:"timezone"`
+	Author   string `json:"author"`
+	Next     string `json:"next"`
+	// Language is empty for the default.
+	Language string `json:"language"`
+	// Problem says why a receiver would not get the report, or did not get the last one. Only `report schedules`
+	// has it.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -205,6 +215,7 @@ cover nobody else. That is checked now, and whenever the report is due.`,
 				return err
 			}
 			if a.json {
+				// JSON of report schedule.
 				return a.printJSON(scheduleOf(s))
 			}
 			a.say("Scheduled %s. The first report is due %s.", s.GetName(), clock(millis(s.GetNext())))
@@ -245,6 +256,7 @@ func newReportSchedules(a *app) *cobra.Command {
 				})
 			}
 			if a.json {
+				// JSON of report schedules.
 				return a.printJSON(out)
 			}
 			if len(rows) == 0 {
@@ -285,6 +297,7 @@ func newReportUnschedule(a *app) *cobra.Command {
 			}
 			switch {
 			case a.json:
+				// JSON of report unschedule.
 				return a.printJSON(scheduleOf(s))
 			case dry:
 				a.say("Would stop %s.", what)

@@ -19,23 +19,35 @@ type accessReportJSON struct {
 }
 
 type reachJSON struct {
-	Who     []string  `json:"who"`
-	Right   string    `json:"right"`
-	Packets bool      `json:"packets"`
-	On      []string  `json:"on"`
-	From    time.Time `json:"from,omitzero"`
-	Until   time.Time `json:"until,omitzero"`
+	Who []string `json:"who"`
+	// Right is worded as in `policy diff`, such as `shell, files as root` or `tcp:22`.
+	Right string `json:"right"`
+	// Packets means that the right is to send packets. `who` then names machines, hosts and routes instead of
+	// technicians.
+	Packets bool     `json:"packets"`
+	On      []string `json:"on"`
+	// From and `until` are there where the right has a beginning or an end.
+	From  time.Time `json:"from,omitzero"`
+	Until time.Time `json:"until,omitzero"`
 }
 
 type reachedMachineJSON struct {
-	Name        string  `json:"name"`
-	Customer    string  `json:"customer"`
-	Path        string  `json:"path"`
-	Via         string  `json:"via"`
+	Name     string `json:"name"`
+	Customer string `json:"customer"`
+	// Path is `direct`, `relayed`, `self`, `gateway` for a WireGuard client, `none` where the machine does not
+	// answer, or `unknown`.
+	Path string `json:"path"`
+	// Via is the relay, or the client's gateway.
+	Via string `json:"via"`
+	// RoundTripMs is there where it is known.
 	RoundTripMs float64 `json:"rtt_ms,omitzero"`
-	Remote      string  `json:"remote"`
-	Encryption  string  `json:"encryption"`
-	ScreenLock  string  `json:"screen_lock"`
+	// Remote is `private`, `client`, `loan`, `laptop` or `no site`, and is empty for a machine that is not
+	// remote.
+	Remote string `json:"remote"`
+	// Encryption is `yes`, `no` or `unknown`.
+	Encryption string `json:"encryption"`
+	// ScreenLock is `yes`, `no`, `unknown` or `no screen`.
+	ScreenLock string `json:"screen_lock"`
 }
 
 func newReportAccess(a *app) *cobra.Command {
@@ -50,6 +62,7 @@ on loan and those at no site. What is not known is listed apart.`,
 	}, func(ctx context.Context, c *client.Local, req documentRequest) (*fleetv1.RenderedReport, func(reportJSON) any, error) {
 		r, err := c.AccessReports.Render(ctx, &registerv1.AccessReportRequest{Customer: req.customer, Format: req.format, Language: req.language})
 		return r.GetReport(), func(report reportJSON) any {
+			// JSON of report access.
 			return accessReportJSON{
 				reportJSON: report, Warnings: nonNil(r.GetWarnings()),
 				Reach: nonNil(mapped(r.GetReach(), func(one *registerv1.Reach) reachJSON {

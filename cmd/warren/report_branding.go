@@ -58,6 +58,7 @@ Only admins can set them.`,
 			}
 		}
 		if a.json {
+			// JSON of report branding.
 			return a.printJSON(brandingJSON{Name: b.GetName(), LogoType: b.GetLogoType(), LogoBytes: len(b.GetLogo())})
 		}
 		shown := "none"

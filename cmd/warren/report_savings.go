@@ -15,17 +15,23 @@ import (
 
 type savingsJSON struct {
 	reportJSON
-	Total     []*moneyJSON      `json:"total"`
-	Unpriced  uint32            `json:"unpriced"`
+	// Total is [all that the findings cost a year](reports.md#costs), with one amount for each currency.
+	Total []*moneyJSON `json:"total"`
+	// Unpriced counts the findings whose cost is wholly or partly unknown.
+	Unpriced uint32 `json:"unpriced"`
+	// Unchecked says what could not be checked.
 	Unchecked []string          `json:"unchecked"`
 	Kinds     []savingsKindJSON `json:"kinds"`
-	Findings  []savingJSON      `json:"findings"`
+	// Findings has at most 1,000 of each kind, while `kinds.count` and `content` have all.
+	Findings []savingJSON `json:"findings"`
 	savedJSON
 }
 
 type savingsKindJSON struct {
-	Kind      string       `json:"kind"`
-	Count     uint32       `json:"count"`
+	// Kind is `idle`, `oversized`, `unused seats`, `too few seats`, `overlap`, `virtualise`, `laptop` or `job`.
+	Kind  string `json:"kind"`
+	Count uint32 `json:"count"`
+	// NotJudged counts the things that could not be judged for lack of readings or fields.
 	NotJudged uint32       `json:"not_judged"`
 	Total     []*moneyJSON `json:"total"`
 	savedJSON
@@ -33,21 +39,30 @@ type savingsKindJSON struct {
 
 // savedJSON is what can be saved a year, and apart from that what was paid once.
 type savedJSON struct {
+	// Saving is [what can be saved a year](reports.md#what-can-be-saved). Each finding and the whole report have
+	// this and `one_off` too.
 	Saving []*moneyJSON `json:"saving"`
+	// OneOff is what was paid once.
 	OneOff []*moneyJSON `json:"one_off"`
 }
 
 type savingJSON struct {
-	Kind     string             `json:"kind"`
-	Name     string             `json:"name"`
-	Customer string             `json:"customer"`
-	Rows     []string           `json:"rows"`
-	Evidence string             `json:"evidence"`
-	Figures  map[string]float64 `json:"figures"`
-	Cost     []*moneyJSON       `json:"cost"`
-	Unpriced bool               `json:"unpriced"`
-	Command  string             `json:"command"`
-	Decision string             `json:"decision"`
+	Kind     string `json:"kind"`
+	Name     string `json:"name"`
+	Customer string `json:"customer"`
+	// Rows has the IDs of up to 20 rows that the finding is about.
+	Rows     []string `json:"rows"`
+	Evidence string   `json:"evidence"`
+	// Figures has the known numbers of the evidence, with shares from 0 to 1.
+	Figures map[string]float64 `json:"figures"`
+	// Cost is what the finding [costs a year](reports.md#costs).
+	Cost []*moneyJSON `json:"cost"`
+	// Unpriced says that the cost is wholly or partly unknown.
+	Unpriced bool `json:"unpriced"`
+	// Command is the command line that makes the job, for a finding of the kind `job`.
+	Command string `json:"command"`
+	// Decision is the ID of the newest decision about the finding, if there is one.
+	Decision string `json:"decision"`
 	savedJSON
 }
 
@@ -81,22 +96,30 @@ alone can say, and names what it could not check.`,
 	}, func(ctx context.Context, c *client.Local, req documentRequest) (*fleetv1.RenderedReport, func(reportJSON) any, error) {
 		r, err := c.Savings.Savings(ctx, &registerv1.SavingsRequest{Customer: req.customer, Language: req.language, Format: req.format})
 		a.sayFreshness(r.GetFreshness())
-		return r.GetRendered(), func(head reportJSON) any { return savingsOf(head, r) }, err
+		return r.GetRendered(), func(head reportJSON) any {
+			// JSON of report savings.
+			return savingsOf(head, r)
+		}, err
 	})
 }
 
 // seatsJSON has null for what is unknown.
 type seatsJSON struct {
-	Programs        []string `json:"programs"`
-	Seats           *uint32  `json:"seats"`
-	Used            *uint32  `json:"used"`
-	Unused          *uint32  `json:"unused"`
-	Over            *uint32  `json:"over"`
-	UnknownMachines uint32   `json:"unknown_machines"`
-	SharedWith      uint32   `json:"shared_with"`
-	Machines        []string `json:"machines"`
-	Lapsed          bool     `json:"lapsed"`
-	Unchecked       string   `json:"unchecked"`
+	Programs []string `json:"programs"`
+	Seats    *uint32  `json:"seats"`
+	Used     *uint32  `json:"used"`
+	Unused   *uint32  `json:"unused"`
+	Over     *uint32  `json:"over"`
+	// UnknownMachines counts the machines whose programs are unknown.
+	UnknownMachines uint32 `json:"unknown_machines"`
+	// SharedWith counts the other licences for the same programs.
+	SharedWith uint32 `json:"shared_with"`
+	// Machines names up to 200 machines that take a seat.
+	Machines []string `json:"machines"`
+	// Lapsed means that the licence has ended or has not begun.
+	Lapsed bool `json:"lapsed"`
+	// Unchecked says why the programs of all machines are unknown, if they are.
+	Unchecked string `json:"unchecked"`
 }
 
 // seatsOfRow is nil for a row that is no licence.

@@ -16,8 +16,10 @@ import (
 // A request is a job that somebody has proposed with --propose. pending, approve and reject decide on it.
 
 type requestJSON struct {
-	ID             string   `json:"id"`
-	Kind           string   `json:"kind"`
+	ID string `json:"id"`
+	// Kind is always `job`.
+	Kind string `json:"kind"`
+	// State is `open`, `approved`, `rejected` or `expired`.
 	State          string   `json:"state"`
 	Author         string   `json:"author"`
 	ServiceAccount bool     `json:"service_account"`
@@ -26,12 +28,15 @@ type requestJSON struct {
 	Summary        string   `json:"summary"`
 	Devices        []string `json:"devices"`
 	User           string   `json:"user"`
-	Digest         string   `json:"digest"`
-	Created        string   `json:"created"`
-	Expires        string   `json:"expires"`
-	DecidedBy      string   `json:"decided_by"`
-	Answer         string   `json:"answer"`
-	Job            string   `json:"job"`
+	// Digest is what `approve --request` takes as `--digest`.
+	Digest    string `json:"digest"`
+	Created   string `json:"created"`
+	Expires   string `json:"expires"`
+	DecidedBy string `json:"decided_by"`
+	// Answer says why the request was rejected.
+	Answer string `json:"answer"`
+	// Job is the ID of the job, once the request is approved.
+	Job string `json:"job"`
 }
 
 func requestOf(p *jobv1.Proposal) requestJSON {
@@ -63,6 +68,12 @@ func (a *app) propose(ctx context.Context, c *client.Local, spec *jobv1.Spec, f 
 	}
 	switch {
 	case a.json:
+		// JSON of job create --propose, run --propose, service start --propose, service stop --propose, service
+		// restart --propose, service enable --propose, service disable --propose, process kill --propose,
+		// reboot --propose, shutdown --propose, software install --propose, software remove --propose, patches
+		// apply --propose, patches undo --propose, posture fix --propose, posture accept --propose, posture
+		// scan --propose, sensors set --propose, sensors forget --propose, vms resize --propose, vms
+		// tag --propose, sensors update --propose, update --propose.
 		return a.printJSON(requestOf(p))
 	case f.dry:
 		a.sayRequest(p)
@@ -104,6 +115,7 @@ func (a *app) listRequests(ctx context.Context, c *client.Local, all bool) error
 	case err != nil:
 		return err
 	case a.json:
+		// JSON of pending --requests: These are the [proposed jobs](automation.md#proposed-jobs).
 		return a.printJSON(nonNil(mapped(r.GetProposals(), requestOf)))
 	case len(r.GetProposals()) == 0 && all:
 		a.say("There is no request of yours, and none that you could approve. Make one with: %s job create --propose", a.self())
@@ -162,6 +174,7 @@ func (a *app) approveRequest(ctx context.Context, c *client.Local, d requestDeci
 		return err
 	}
 	if dry && a.json {
+		// JSON of approve --request.
 		return a.printJSON(requestOf(p))
 	}
 	if dry || !a.yes {
@@ -192,6 +205,7 @@ func (a *app) approveRequest(ctx context.Context, c *client.Local, d requestDeci
 		a.say("So many machines need a second admin too. The job starts once one has run: warren job approve %s", short(p.GetJob()))
 	}
 	if a.json {
+		// JSON of approve --request.
 		return a.printJSON(requestOf(p))
 	}
 	a.say("Signed. To see the result: %s job show %s --wait", a.self(), short(p.GetJob()))
@@ -205,6 +219,7 @@ func (a *app) rejectRequest(ctx context.Context, c *client.Local, d requestDecis
 		return err
 	}
 	if a.json {
+		// JSON of reject --request.
 		return a.printJSON(requestOf(p))
 	}
 	a.say("Rejected request %s of %s.", p.GetId(), p.GetAuthor())

@@ -18,12 +18,16 @@ import (
 )
 
 type revokedJSON struct {
-	Kind    string `json:"kind"`
-	Name    string `json:"name"`
-	ID      string `json:"id"`
-	DryRun  bool   `json:"dry_run"`
+	// Kind is `node`, `technician` or `node and technician`.
+	Kind   string `json:"kind"`
+	Name   string `json:"name"`
+	ID     string `json:"id"`
+	DryRun bool   `json:"dry_run"`
+	// Outcome is `entered` if the controllers have recorded the revocation, `spreading` if none answered, and
+	// empty with `--dry-run` or for a technician who was revoked before.
 	Outcome string `json:"outcome"`
 	leavingJSON
+	// Machine is the member that a technician works from.
 	Machine *workplaceJSON `json:"machine,omitempty"`
 }
 
@@ -32,7 +36,9 @@ type workplaceJSON struct {
 	ID      string `json:"id"`
 	Name    string `json:"name"`
 	Revoked bool   `json:"revoked"`
-	Stays   string `json:"stays"`
+	// Stays is empty if the machine is revoked too. Otherwise it is `controller`, `gateway`, `store`, or `kept`
+	// with `--keep-machine`.
+	Stays string `json:"stays"`
 }
 
 func newRevokedJSON(r *warrenv1.RevokeResponse, dry bool, leaving leavingJSON) revokedJSON {
@@ -227,6 +233,7 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		}
 	}
 	if a.json {
+		// JSON of revoke, gateway clients remove: This is printed for one machine or technician.
 		return a.printJSON(newRevokedJSON(r, dry, leaving))
 	}
 	a.sayRevoked(r, dry)

@@ -10,11 +10,13 @@ import (
 )
 
 type revokedGroupJSON struct {
-	Selector string          `json:"selector"`
-	DryRun   bool            `json:"dry_run"`
-	Outcome  string          `json:"outcome"`
-	Revoked  []endedItemJSON `json:"revoked"`
-	Left     []endedItemJSON `json:"left"`
+	Selector string `json:"selector"`
+	DryRun   bool   `json:"dry_run"`
+	// Outcome is `entered` if the controllers have recorded the revocation, `spreading` if none answered, and
+	// empty with `--dry-run`.
+	Outcome string          `json:"outcome"`
+	Revoked []endedItemJSON `json:"revoked"`
+	Left    []endedItemJSON `json:"left"`
 }
 
 // namesGroup tells a tag, a site or a customer from a name or an address.
@@ -30,6 +32,7 @@ func (a *app) revokeGroup(ctx context.Context, c *client.Local, selector, reason
 	if err != nil || !a.json {
 		return err
 	}
+	// JSON of revoke: This is printed for `tag:T`, `site:S` and `customer:C`.
 	return a.printJSON(revokedGroupJSON{selector, dry, r.GetOutcome(), endedItemsJSON(r.GetItems()), endedItemsJSON(r.GetLeft())})
 }
 

@@ -17,26 +17,40 @@ import (
 )
 
 type runResultJSON struct {
-	Device     string          `json:"device"`
-	State      string          `json:"state"`
-	Exit       *int32          `json:"exit"`
-	Stdout     string          `json:"stdout"`
-	Stderr     string          `json:"stderr"`
-	StdoutSize uint64          `json:"stdout_size"`
-	StderrSize uint64          `json:"stderr_size"`
-	Reason     string          `json:"reason"`
-	Hint       string          `json:"hint"`
-	Node       string          `json:"node"`
-	Version    uint32          `json:"version"`
-	Run        uint64          `json:"run"`
-	Attempt    uint32          `json:"attempt"`
-	Started    string          `json:"started"`
-	Ended      string          `json:"ended"`
-	Changes    []runChangeJSON `json:"changes"`
-	Customer   string          `json:"customer,omitempty"`
+	Device string `json:"device"`
+	// State is `done`, `failed`, `offline` or `denied`. It is `skipped` where a roll-out has stopped, and
+	// `cancelled` after Ctrl-C or `job cancel`. In a job that the controllers keep, it may also be `queued`,
+	// `scheduled` or `running`. With `--dry-run` it is `queued`, `offline` or `denied`.
+	State string `json:"state"`
+	// Exit is null where no program ended by itself, and `reason` then says why. For a server without an agent,
+	// it is 1 where the management controller refuses or does not answer.
+	Exit *int32 `json:"exit"`
+	// Stdout and `stderr` keep up to 16 MiB each, and 256 MiB for all machines together; the controllers
+	// [keep less](jobs.md#results). Of a longer output they keep both ends. Bytes that are not UTF-8 become
+	// U+FFFD. For a server without an agent, `stdout` says what was sent.
+	Stdout string `json:"stdout"`
+	Stderr string `json:"stderr"`
+	// StdoutSize and `stderr_size` count all bytes of the output, also those that were not kept.
+	StdoutSize uint64 `json:"stdout_size"`
+	StderrSize uint64 `json:"stderr_size"`
+	Reason     string `json:"reason"`
+	Hint       string `json:"hint"`
+	// Node is the ID of the machine, or of the device without an agent.
+	Node    string `json:"node"`
+	Version uint32 `json:"version"`
+	Run     uint64 `json:"run"`
+	Attempt uint32 `json:"attempt"`
+	Started string `json:"started"`
+	Ended   string `json:"ended"`
+	// Changes lists what a built-in action has changed.
+	Changes []runChangeJSON `json:"changes"`
+	// Customer is there where the machine has one.
+	Customer string `json:"customer,omitempty"`
 }
 
 type runChangeJSON struct {
+	// Kind is `service`, `process`, `boot`, `power`, `package`, `version`, `firmware`, `posture`, `wake`,
+	// `account`, `lock` or `folder`.
 	Kind     string `json:"kind"`
 	Subject  string `json:"subject"`
 	Before   string `json:"before"`
@@ -63,25 +77,34 @@ func runResultsOf(results []*jobv1.Result) []runResultJSON {
 
 // jobJSON has the id twice: as lists have it, and as run has it.
 type jobJSON struct {
-	ID         string            `json:"id"`
-	Job        string            `json:"job"`
-	Version    uint32            `json:"version"`
-	Name       string            `json:"name"`
-	Summary    string            `json:"summary"`
-	State      string            `json:"state"`
-	Reason     string            `json:"reason"`
-	Author     string            `json:"author"`
-	ApprovedBy string            `json:"approved_by"`
-	User       string            `json:"user"`
-	Direct     bool              `json:"direct"`
-	Scope      []string          `json:"scope"`
-	Targets    uint32            `json:"targets"`
-	Counts     map[string]uint32 `json:"counts"`
-	Created    string            `json:"created"`
-	Expires    string            `json:"expires"`
-	Next       string            `json:"next"`
-	// Customer is set where Customers has exactly one code.
-	Customer  string   `json:"customer,omitempty"`
+	ID string `json:"id"`
+	// Job is the same as `id`.
+	Job     string `json:"job"`
+	Version uint32 `json:"version"`
+	Name    string `json:"name"`
+	Summary string `json:"summary"`
+	// State is one of [the states of a job](jobs.md#states).
+	State string `json:"state"`
+	// Reason says why the job waits or has stopped.
+	Reason     string `json:"reason"`
+	Author     string `json:"author"`
+	ApprovedBy string `json:"approved_by"`
+	User       string `json:"user"`
+	// Direct means that the job was started with `run`.
+	Direct bool `json:"direct"`
+	// Scope is the selector of a continuous job.
+	Scope []string `json:"scope"`
+	// Targets is the number of machines. After `job again --failed`, this and `counts` include the machines that
+	// were left out.
+	Targets uint32 `json:"targets"`
+	// Counts has the number of machines in each state, such as `done` or `queued`.
+	Counts  map[string]uint32 `json:"counts"`
+	Created string            `json:"created"`
+	Expires string            `json:"expires"`
+	Next    string            `json:"next"`
+	// Customer is there if `customers` has exactly one code.
+	Customer string `json:"customer,omitempty"`
+	// Customers has the codes of the customers that the job is for.
 	Customers []string `json:"customers,omitempty"`
 }
 

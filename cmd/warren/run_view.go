@@ -258,7 +258,8 @@ func (v *runView) abandon(state jobv1.State, reason string) {
 }
 
 type runJSON struct {
-	Job     string          `json:"job"`
+	Job string `json:"job"`
+	// Results are sorted by name.
 	Results []runResultJSON `json:"results"`
 }
 
@@ -270,6 +271,11 @@ func (v *runView) report(spec *jobv1.Spec) error {
 		results = append(results, m.result)
 	}
 	if v.app.json {
+		// JSON of run, service start, service stop, service restart, service enable, service disable, process
+		// kill, reboot, shutdown, software install, software remove, patches apply, patches undo, posture fix,
+		// posture accept, posture scan, sensors set, sensors forget, vms resize, vms tag: This is printed where
+		// the command runs the job itself, and does not leave it to the controllers. `patches apply` with `--cve`
+		// or `--exploited` prints it once for each job.
 		return v.app.printJSON(runJSON{v.job.GetId(), runResultsOf(results)})
 	}
 	if v.group {

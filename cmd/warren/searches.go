@@ -14,12 +14,15 @@ import (
 )
 
 type savedSearchJSON struct {
-	Name     string `json:"name"`
-	Query    string `json:"query"`
-	Author   string `json:"author"`
-	Saved    string `json:"saved"`
+	Name   string `json:"name"`
+	Query  string `json:"query"`
+	Author string `json:"author"`
+	Saved  string `json:"saved"`
+	// Customer is the code of [the customer that the search belongs to](scripts.md#scripts-of-one-customer), `*`
+	// for a shared search, or empty.
 	Customer string `json:"customer"`
-	Alert    string `json:"alert"`
+	// Alert is the severity of the [search's alerts](alerts.md#saved-searches), or empty.
+	Alert string `json:"alert"`
 }
 
 func savedSearchOf(s *fleetv1.SavedSearch) savedSearchJSON {
@@ -47,6 +50,7 @@ that moment, in "warren devices" and wherever a command takes a SELECTOR.`,
 			}
 			switch {
 			case a.json:
+				// JSON of searches.
 				return a.printJSON(out)
 			case len(out) == 0:
 				a.say("No saved searches. To add one: warren searches save NAME QUERY")
@@ -173,6 +177,7 @@ func (a *app) saveSearch(ctx context.Context, c *client.Local, req *fleetv1.Save
 	}
 	a.warnOfQueries(s.GetQuery())
 	if a.json {
+		// JSON of searches save, searches set.
 		return a.printJSON(savedSearchOf(s))
 	}
 	for _, old := range before.GetSearches() {
@@ -201,6 +206,7 @@ func newSearchesRemove(a *app) *cobra.Command {
 				s, err = c.Search.RemoveSearch(ctx, &fleetv1.RemoveSearchRequest{Name: args[0], DryRun: dry})
 				return fmt.Sprintf("the search %s (%s)", s.GetName(), printable(s.GetQuery())), err
 			}, func() any {
+				// JSON of searches remove.
 				return struct {
 					savedSearchJSON
 					DryRun bool `json:"dry_run"`

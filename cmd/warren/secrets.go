@@ -18,17 +18,25 @@ import (
 )
 
 type sealedSecretJSON struct {
-	Name      string   `json:"name"`
-	Customer  string   `json:"customer"`
+	Name     string `json:"name"`
+	Customer string `json:"customer"`
+	// Component is the ID of a component of the register.
 	Component string   `json:"component"`
 	Note      string   `json:"note"`
 	Readers   []string `json:"readers"`
-	Needs     uint32   `json:"needs"`
+	// Needs is how many readers it takes to open the secret.
+	Needs uint32 `json:"needs"`
+	// ExposedTo names those who could read the password and have lost their access.
 	ExposedTo []string `json:"exposed_to"`
 	Author    string   `json:"author"`
 	Changed   string   `json:"changed"`
-	Recovery  string   `json:"recovery"`
-	LostAs    string   `json:"lost_as"`
+	// Recovery is `sealed` if [the recovery key](secrets.md#the-recovery-key) opens the secret, `replaced` if an
+	// earlier recovery key does, `pending` if it is not sealed to that key yet, and empty if it is not meant for
+	// it.
+	Recovery string `json:"recovery"`
+	// LostAs names [a version that a restore has lost](controllers.md#secrets-and-the-register), whose password
+	// may be the right one.
+	LostAs string `json:"lost_as"`
 }
 
 func sealedSecretOf(s *continuityv1.Secret) sealedSecretJSON {
@@ -65,6 +73,7 @@ while somebody who has lost their access could read it.`,
 		a.warnOfLostVersions(r.GetFreshness().GetUnheard(), "")
 		switch {
 		case a.json:
+			// JSON of secrets.
 			return a.printJSON(nonNil(mapped(r.GetSecrets(), sealedSecretOf)))
 		case len(r.GetSecrets()) == 0:
 			a.say("No secret was found. To add one: %s secrets add NAME", a.self())
@@ -166,6 +175,7 @@ func (a *app) savingSecret(cmd *cobra.Command, customer *string) *cobra.Command 
 		case err != nil:
 			return err
 		case a.json:
+			// JSON of secrets add, secrets set.
 			return a.printJSON(sealedSecretOf(s))
 		}
 		a.say("Saved %s. It can be opened by %s%s.", s.GetName(), printable(openersOf(s)), onlyIf(s.GetRecovery() == "sealed", ", or with the recovery key"))
@@ -250,6 +260,8 @@ func (a *app) revealing(cmd *cobra.Command, key string, ask func(context.Context
 		a.sayFreshness(r.GetFreshness())
 		a.warnOfLostVersions(r.GetFreshness().GetUnheard(), r.GetLostAs())
 		if a.json {
+			// JSON of secrets open, secrets share: `KEY` is `password` for `secrets open`, and `share` for
+			// `secrets share`.
 			return a.printJSON(map[string]string{"name": args[0], key: r.GetText()})
 		}
 		// The output always ends its last line: earlier releases stored a key's file without that line end,
@@ -277,6 +289,7 @@ func newSecretsRemove(a *app) *cobra.Command {
 			s, err = c.Secrets.Remove(ctx, &continuityv1.SecretRequest{Name: validText(args[0]), DryRun: dry})
 			return "the secret " + s.GetName(), err
 		}, func() any {
+			// JSON of secrets remove.
 			return struct {
 				sealedSecretJSON
 				DryRun bool `json:"dry_run"`
@@ -289,7 +302,10 @@ func newSecretsRemove(a *app) *cobra.Command {
 // knownSecretsJSON names the secrets that a leaving technician could read, and those of them that nobody
 // can open afterwards.
 type knownSecretsJSON struct {
-	Secrets    []string `json:"secrets,omitempty"`
+	// Secrets names the secrets that the technician could read.
+	Secrets []string `json:"secrets,omitempty"`
+	// Unreadable names those of them that are left with too few readers, and that the recovery key does not open
+	// either.
 	Unreadable []string `json:"unreadable_secrets,omitempty"`
 }
 

@@ -15,12 +15,18 @@ type sessionJSON struct {
 	ID         string `json:"id"`
 	Verb       string `json:"verb"`
 	Technician string `json:"technician"`
-	Device     string `json:"device"`
-	OSUser     string `json:"os_user"`
-	Since      string `json:"since"`
-	Direction  string `json:"direction"`
-	Detail     string `json:"detail"`
-	Transport  string `json:"transport"`
+	// Device is `HOST.SITE` for an adopted host.
+	Device string `json:"device"`
+	OSUser string `json:"os_user"`
+	Since  string `json:"since"`
+	// Direction is `in` for a session on this machine, and `out` for one that was opened from here. In a list
+	// of all machines it is always `in`.
+	Direction string `json:"direction"`
+	// Detail has the addresses of a forward that was opened from here, or the LAN address of an adopted host. On
+	// the device, it is the display of a desktop, and `watching` for a watcher.
+	Detail string `json:"detail"`
+	// Transport is `webrtc` or `tcp`, and is empty for a detached terminal.
+	Transport string `json:"transport"`
 }
 
 func sessionJSONOf(s *warrenv1.Session) sessionJSON {
@@ -59,6 +65,7 @@ cannot say are named as unknown.`,
 				rows = append(rows, []string{short(s.GetId()), s.GetDirection(), s.GetVerb(), dash(s.GetTechnician()), s.GetDevice(), dash(s.GetOsUser()), clock(since), dash(s.GetDetail())})
 			}
 			if a.json {
+				// JSON of sessions.
 				return a.printJSON(out)
 			}
 			if len(rows) == 0 {
@@ -102,6 +109,7 @@ func (a *app) killSession(ctx context.Context, c *client.Local, word string) err
 
 func (a *app) printEnded(id string) error {
 	if a.json {
+		// JSON of sessions kill, sessions end: `state` is always `ended`.
 		return a.printJSON(map[string]string{"id": id, "state": "ended"})
 	}
 	a.say("Ended session %s.", short(id))

@@ -16,8 +16,12 @@ import (
 // overseenJSON is a session or, with Unknown, a machine whose sessions are not known.
 type overseenJSON struct {
 	sessionJSON
-	Unknown   string `json:"unknown"`
-	Terminal  string `json:"terminal,omitempty"`
+	// Unknown is empty for a session. A machine whose sessions are not known has one entry with its `device`, in
+	// which this is `offline`, `silent`, `no-access` or `failed`.
+	Unknown string `json:"unknown"`
+	// Terminal is the ID of a held terminal, in the session of its owner.
+	Terminal string `json:"terminal,omitempty"`
+	// OfferedTo is there while that terminal is offered to a colleague.
 	OfferedTo string `json:"offered_to,omitempty"`
 }
 
@@ -43,6 +47,7 @@ func (a *app) listEverywhere(ctx context.Context, c *client.Local, req *warrenv1
 	}
 	switch {
 	case a.json:
+		// JSON of sessions --all, sessions --customer, sessions --machine.
 		return a.printJSON(out)
 	case len(rows) == 0:
 		a.say("There are no open sessions on the %s that answered.", count(uint64(r.GetAnswered()), "machine"))

@@ -21,25 +21,34 @@ import (
 )
 
 type recordingJSON struct {
-	ID         string      `json:"id"`
-	Device     string      `json:"device"`
-	Technician string      `json:"technician"`
-	Kind       string      `json:"kind"`
-	Started    string      `json:"started"`
-	Seconds    float64     `json:"seconds"`
-	Complete   bool        `json:"complete"`
-	State      string      `json:"state"`
-	Locked     bool        `json:"locked"`
-	Recording  string      `json:"recording"`
-	Customer   string      `json:"customer"`
-	OSUser     string      `json:"os_user"`
-	Reason     string      `json:"reason"`
-	Resumes    string      `json:"resumes"`
-	Watches    string      `json:"watches,omitempty"`
-	TakenFrom  string      `json:"taken_from,omitempty"`
-	Bytes      int64       `json:"bytes"`
-	Matches    []matchJSON `json:"matches,omitempty"`
-	// OmittedInput is in bytes.
+	// ID is the session's ID.
+	ID         string `json:"id"`
+	Device     string `json:"device"`
+	Technician string `json:"technician"`
+	// Kind is `terminal`, `command` or `desktop`.
+	Kind     string  `json:"kind"`
+	Started  string  `json:"started"`
+	Seconds  float64 `json:"seconds"`
+	Complete bool    `json:"complete"`
+	// State is one of [the states of a recording](recordings.md#finding-and-playing).
+	State string `json:"state"`
+	// Locked means that this machine has no key for the recording.
+	Locked bool `json:"locked"`
+	// Recording is the recording's own ID. `sessions export` takes this or `id`.
+	Recording string `json:"recording"`
+	Customer  string `json:"customer"`
+	OSUser    string `json:"os_user"`
+	Reason    string `json:"reason"`
+	// Resumes is the ID of the terminal that the session has resumed, if any.
+	Resumes string `json:"resumes"`
+	// Watches names the owner of a terminal that was only watched.
+	Watches string `json:"watches,omitempty"`
+	// TakenFrom names the former owner of a terminal that was taken over.
+	TakenFrom string `json:"taken_from,omitempty"`
+	Bytes     int64  `json:"bytes"`
+	// Matches is there with `--search`.
+	Matches []matchJSON `json:"matches,omitempty"`
+	// OmittedInput is the number of bytes that a command was sent as standard input, which is not recorded.
 	OmittedInput uint64 `json:"omitted_input,omitempty"`
 }
 
@@ -198,6 +207,7 @@ func (a *app) printRecordings(list []*recordingv1.Recording, req *recordingv1.Li
 	heading := []string{"ID", "STARTED", "WHO", "ON", "KIND", "LENGTH", "STATE", "REASON"}
 	switch {
 	case a.json:
+		// JSON of sessions recordings.
 		return a.printJSON(out)
 	case len(rows) == 0 && req.GetSearch() != "":
 		a.say("The text was not found. Desktops are not searched.")
@@ -294,6 +304,7 @@ func (a *app) exportRecording(ctx context.Context, c *client.Local, word, path s
 	switch {
 	case path == "-":
 	case a.json:
+		// JSON of sessions export: With `--out -` it prints the recording instead.
 		return a.printJSON(recordingJSONOf(r))
 	default:
 		a.say("Saved %s of %s on %s as %s.", playTime(r.GetMillis()), printable(r.GetTechnician()), printable(r.GetDevice()), path)

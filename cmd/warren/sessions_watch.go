@@ -101,11 +101,13 @@ func noTerminal(s *warrenv1.Session, done string) error {
 func isDesktop(s *warrenv1.Session) bool { return s.GetVerb() == "view" || s.GetVerb() == "control" }
 
 type handedOverJSON struct {
+	// ID is the terminal's ID.
 	ID     string `json:"id"`
 	Device string `json:"device"`
 	From   string `json:"from"`
 	To     string `json:"to"`
-	State  string `json:"state"`
+	// State is `offered`, `taken` or `kept`.
+	State string `json:"state"`
 }
 
 func newSessionsHandOver(a *app) *cobra.Command {
@@ -161,6 +163,7 @@ log records it.`,
 
 func (a *app) printHandedOver(h handedOverJSON) error {
 	if a.json {
+		// JSON of sessions hand-over.
 		return a.printJSON(h)
 	}
 	id := printable(short(h.ID))

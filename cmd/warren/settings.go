@@ -67,7 +67,9 @@ func (s settingsFile) newShow() *cobra.Command {
 				}
 			}
 			if s.json {
+				// JSON of alerts rules show, alerts notify show, storage show.
 				return s.printJSON(struct {
+					// Revision is 0 for the defaults.
 					Revision uint64 `json:"revision"`
 					Author   string `json:"author"`
 					Time     string `json:"time"`
@@ -144,6 +146,7 @@ func (s settingsFile) newCheck() *cobra.Command {
 				return inFile(args[0], err)
 			}
 			if s.json {
+				// JSON of alerts rules check, alerts notify check, storage check.
 				return s.printJSON(checkedJSON{true, nonNil(checked.Summary), nonNil(checked.Warnings)})
 			}
 			s.sayChecked(checked)
@@ -237,11 +240,13 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 
 	changes := s.listChanges(ctx, c, r.GetBefore(), r.GetText())
 	if s.json {
+		// JSON of alerts rules apply, alerts notify apply, storage apply, alerts rules add.
 		return s.printJSON(struct {
-			OK        bool     `json:"ok"`
-			Revision  uint64   `json:"revision"`
-			Notes     []string `json:"notes"`
-			DryRun    bool     `json:"dry_run"`
+			OK       bool     `json:"ok"`
+			Revision uint64   `json:"revision"`
+			Notes    []string `json:"notes"`
+			DryRun   bool     `json:"dry_run"`
+			// Changes has a line for each rule, receiver or setting that differs.
 			Changes   []string `json:"changes"`
 			Unchanged bool     `json:"unchanged"`
 		}{true, r.GetRevision(), nonNil(r.GetWarnings()), req.GetDryRun(), nonNil(changes), r.GetUnchanged()})
@@ -324,7 +329,8 @@ func (s settingsFile) newHistory() *cobra.Command {
 		Revision uint64 `json:"revision"`
 		Time     string `json:"time"`
 		Author   string `json:"author"`
-		Action   string `json:"action"`
+		// Action is `apply` or `reset`.
+		Action string `json:"action"`
 	}
 	return &cobra.Command{
 		Use:     "history",
@@ -348,6 +354,7 @@ func (s settingsFile) newHistory() *cobra.Command {
 				rows = append(rows, []string{fmt.Sprint(v.GetRevision()), clock(at), v.GetAuthor(), action})
 			}
 			if s.json {
+				// JSON of alerts rules history, alerts notify history, storage history.
 				return s.printJSON(out)
 			}
 			if len(rows) == 0 {
@@ -383,7 +390,9 @@ func (s settingsFile) newReset() *cobra.Command {
 				word = "Removed"
 			}
 			if s.json {
+				// JSON of alerts rules reset, alerts notify reset, storage reset.
 				return s.printJSON(struct {
+					// Removed is the revision that was removed.
 					Removed uint64 `json:"removed"`
 					DryRun  bool   `json:"dry_run"`
 				}{v.GetRevision(), dry})

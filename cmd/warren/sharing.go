@@ -14,14 +14,19 @@ import (
 )
 
 type sharingJSON struct {
-	State  string      `json:"state"` // "on", "off", "not asked" or "managed"
-	Since  string      `json:"since"`
+	// State is `on`, `off`, `not asked` or `managed`.
+	State string `json:"state"`
+	// Since is when the owner answered.
+	Since string `json:"since"`
+	// Fields is what the machine reports with sharing on. An unknown value in it is null.
 	Fields *sharedJSON `json:"fields"`
-	Sent   []sentJSON  `json:"sent"`
+	// Sent has the last 1,000 reports, newest first.
+	Sent []sentJSON `json:"sent"`
 }
 
 type sentJSON struct {
-	Time   string      `json:"time"`
+	Time string `json:"time"`
+	// Fields is null for a report that said only that sharing is off.
 	Fields *sharedJSON `json:"fields"`
 }
 
@@ -62,6 +67,7 @@ declined. Without an argument, the command shows what was sent and when.`,
 			case err != nil:
 				return err
 			case a.json:
+				// JSON of sharing.
 				return a.printJSON(sharingAsJSON(status))
 			}
 			return a.printSharing(status)

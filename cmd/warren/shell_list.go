@@ -21,8 +21,10 @@ type terminalJSON struct {
 	Device  string `json:"device"`
 	OSUser  string `json:"os_user"`
 	Program string `json:"program"`
-	State   string `json:"state"`
-	Since   string `json:"since"`
+	// State is `attached`, `detached`, `exited`, or `offered` for a colleague's terminal that you can take over.
+	State string `json:"state"`
+	Since string `json:"since"`
+	// Expires is empty while the terminal is attached.
 	Expires string `json:"expires"`
 }
 
@@ -56,6 +58,7 @@ func (a *app) listTerminals(ctx context.Context, c *client.Local, device, via st
 	}
 	switch {
 	case a.json:
+		// JSON of shell --list: Devices that do not answer are named on standard error.
 		return a.printJSON(out)
 	case len(rows) == 0:
 		return nil

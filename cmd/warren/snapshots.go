@@ -32,26 +32,35 @@ func stampOrNull(ms int64) *string {
 }
 
 type snapshotJSON struct {
-	Device            string  `json:"device"`
-	Plan              string  `json:"plan"`
-	State             string  `json:"state"`
-	LastBackup        *string `json:"last_backup"`
-	LastVerified      *string `json:"last_verified"`
-	Reason            string  `json:"reason"`
-	Due               *string `json:"due"`
-	Files             int64   `json:"files"`
-	Bytes             int64   `json:"bytes"`
-	ShrunkFrom        int64   `json:"shrunk_from"`
-	StoredBytes       int64   `json:"stored_bytes"`
-	RestoreSeconds    int64   `json:"restore_seconds"`
-	MaxAgeSeconds     int64   `json:"max_age_seconds"`
-	MaxRestoreSeconds int64   `json:"max_restore_seconds"`
-	Customer          string  `json:"customer"`
-	Store             string  `json:"store"`
-	Location          string  `json:"location"`
-	Retired           bool    `json:"retired"`
-	ID                string  `json:"id"`
-	InheritedBy       string  `json:"inherited_by"`
+	Device string `json:"device"`
+	Plan   string `json:"plan"`
+	// State is one of [the states of a backup](backups.md#what-the-states-mean).
+	State string `json:"state"`
+	// LastBackup and `last_verified` are null for never, and where the store has not said what it holds.
+	LastBackup   *string `json:"last_backup"`
+	LastVerified *string `json:"last_verified"`
+	Reason       string  `json:"reason"`
+	// Due is when the backup becomes overdue, or null for never.
+	Due *string `json:"due"`
+	// Files, like the other numbers, is 0 for unknown or none.
+	Files int64 `json:"files"`
+	Bytes int64 `json:"bytes"`
+	// ShrunkFrom is the earlier size in bytes of
+	// [a backup that has shrunk](backups.md#a-backup-that-has-shrunk).
+	ShrunkFrom        int64  `json:"shrunk_from"`
+	StoredBytes       int64  `json:"stored_bytes"`
+	RestoreSeconds    int64  `json:"restore_seconds"`
+	MaxAgeSeconds     int64  `json:"max_age_seconds"`
+	MaxRestoreSeconds int64  `json:"max_restore_seconds"`
+	Customer          string `json:"customer"`
+	Store             string `json:"store"`
+	Location          string `json:"location"`
+	// Retired means that no plan continues these backups.
+	Retired bool `json:"retired"`
+	// ID is the machine's ID.
+	ID string `json:"id"`
+	// InheritedBy is the ID of the member that [has replaced the machine](restore.md#after-a-reinstall).
+	InheritedBy string `json:"inherited_by"`
 }
 
 func newSnapshotJSON(row *snapshotv1.Row) snapshotJSON {
@@ -112,6 +121,7 @@ Give the tag backup-elsewhere to machines that are backed up in another way.`,
 		}
 		switch {
 		case a.json:
+			// JSON of snapshots.
 			return a.printJSON(nonNil(mapped(list.GetRows(), newSnapshotJSON)))
 		case len(list.GetRows()) == 0:
 			machines := "these machines"
@@ -272,6 +282,7 @@ func backupProgressLine(activity string, running map[string]*snapshotv1.Progress
 type snapshotResultJSON struct {
 	Device string `json:"device"`
 	Plan   string `json:"plan"`
+	// State is `ok`, `partial`, `unverified` or `failed`.
 	State  string `json:"state"`
 	Reason string `json:"reason"`
 	Files  int64  `json:"files"`
@@ -305,6 +316,7 @@ func (a *app) planWorkCommand(cmd *cobra.Command, activity, pastTense string, st
 			return cmp.Or(cmp.Compare(x.GetDevice(), y.GetDevice()), cmp.Compare(x.GetPlan(), y.GetPlan()))
 		})
 		if a.json {
+			// JSON of snapshots take, snapshots verify.
 			if err := a.printJSON(nonNil(mapped(outcomes, newSnapshotResultJSON))); err != nil {
 				return err
 			}

@@ -64,6 +64,7 @@ func (a *app) acceptShrunkBackups(ctx context.Context, c *client.Local, req *sna
 	}
 
 	if a.json {
+		// JSON of snapshots accept: `backups` shows each backup as it was before the acceptance.
 		return a.printJSON(map[string]any{"backups": mapped(rows, newSnapshotJSON), "dry_run": dry})
 	}
 	a.say("%s", outcome)

@@ -58,6 +58,7 @@ func (a *app) deleteSnapshots(ctx context.Context, c *client.Local, device strin
 	}
 
 	if a.json {
+		// JSON of snapshots delete.
 		return a.printJSON(map[string]any{"repositories": mapped(found.GetRepositories(), newSnapshotJSON), "dry_run": dry})
 	}
 	a.say("%s", outcome)

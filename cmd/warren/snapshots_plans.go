@@ -30,20 +30,23 @@ func planNames(ctx context.Context, c *client.Local) []string {
 }
 
 type backupPlanJSON struct {
-	Name              string            `json:"name"`
-	Selector          []string          `json:"selector"`
-	Store             string            `json:"store"`
-	Paths             []string          `json:"paths"`
-	Excludes          []string          `json:"excludes"`
-	Dumps             map[string]string `json:"dumps"`
-	Before            string            `json:"before"`
-	After             string            `json:"after"`
-	Every             string            `json:"every"`
-	Timezone          string            `json:"timezone"`
-	Keep              string            `json:"keep"`
-	MaxAgeSeconds     int64             `json:"max_age_seconds"`
-	MaxRestoreSeconds int64             `json:"max_restore_seconds"`
-	VerifySeconds     int64             `json:"verify_seconds"`
+	Name     string   `json:"name"`
+	Selector []string `json:"selector"`
+	Store    string   `json:"store"`
+	Paths    []string `json:"paths"`
+	Excludes []string `json:"excludes"`
+	// Dumps has the command of each dump, by its name.
+	Dumps  map[string]string `json:"dumps"`
+	Before string            `json:"before"`
+	After  string            `json:"after"`
+	// Every has five cron fields.
+	Every    string `json:"every"`
+	Timezone string `json:"timezone"`
+	// Keep is a rule such as `daily=7,weekly=4,monthly=12`.
+	Keep              string `json:"keep"`
+	MaxAgeSeconds     int64  `json:"max_age_seconds"`
+	MaxRestoreSeconds int64  `json:"max_restore_seconds"`
+	VerifySeconds     int64  `json:"verify_seconds"`
 }
 
 func newBackupPlanJSON(plan *snapshotv1.Plan) backupPlanJSON {
@@ -149,6 +152,7 @@ func newSnapshotPlans(a *app) *cobra.Command {
 			case err != nil:
 				return err
 			case a.json:
+				// JSON of snapshots plans.
 				return a.printJSON(nonNil(mapped(settings.GetPlans(), newBackupPlanJSON)))
 			case len(settings.GetPlans()) == 0:
 				a.say("There is no plan yet. Add one with: %s snapshots plans add NAME SELECTOR --path PATH --store NAME", a.self())
@@ -334,8 +338,10 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 		if plan, err = savedPlan(ctx, c, args[0]); err != nil {
 			return err
 		}
+		// JSON of snapshots plans add, snapshots plans set.
 		return a.printJSON(struct {
 			backupPlanJSON
+			// Unchanged is true if [`--replace`](automation.md#setup-that-can-be-repeated) has signed nothing.
 			Unchanged bool `json:"unchanged,omitempty"`
 		}{newBackupPlanJSON(plan), slices.ContainsFunc(outcomes, (*snapshotv1.Progress).GetUnchanged)})
 	})

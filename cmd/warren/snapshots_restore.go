@@ -79,7 +79,8 @@ type restoreFailureJSON struct {
 }
 
 type backupEntryJSON struct {
-	Name     string `json:"name"`
+	Name string `json:"name"`
+	// Type is `dir`, `file`, `symlink`, or restic's word for another kind of file.
 	Type     string `json:"type"`
 	Bytes    int64  `json:"bytes"`
 	Modified string `json:"modified"`
@@ -109,6 +110,8 @@ are at the top. It needs the right to read the machine's files.`,
 		case err != nil:
 			return err
 		case a.json:
+			// JSON of snapshots files: `time`, `plan` and `store` are those of the backup whose folder is listed,
+			// and `more` counts the entries that are left out. `backups` begins with the newest.
 			return a.printJSON(map[string]any{
 				"time": fine(millis(folder.GetTime())), "more": folder.GetMore(),
 				"entries": nonNil(mapped(folder.GetEntries(), newBackupEntryJSON)),
@@ -219,6 +222,8 @@ the second. An admin needs neither the first machine nor a controller.`,
 		}
 		outcome := outcomes[0]
 		failures := mapped(outcome.GetFailures(), func(f *snapshotv1.Failure) restoreFailureJSON { return restoreFailureJSON{f.GetPath(), f.GetReason()} })
+		// JSON of snapshots restore: This is also printed where some files have failed. `restored` counts the
+		// files and folders that were put in place, and `skipped` the files that existed.
 		printErr := a.printJSON(map[string]any{
 			"device": outcome.GetDevice(), "plan": outcome.GetPlan(), "time": fine(millis(outcome.GetTime())), "target": req.GetTarget(), "dir": req.GetDir(),
 			"restored": outcome.GetFiles(), "bytes": outcome.GetBytes(), "skipped": outcome.GetSkipped(), "warning": outcome.GetReason(), "dry_run": req.GetDryRun(),
@@ -293,6 +298,7 @@ where you keep the recovery key.`,
 				return err
 			}
 			if a.json {
+				// JSON of snapshots key.
 				return a.printJSON(map[string]string{"file": args[0]})
 			}
 			a.say("Wrote %s. Whoever has it can act as an admin, so keep it in a safe.", args[0])

@@ -36,12 +36,14 @@ func findBackupSetting[T interface{ GetName() string }](all []T, noun, name stri
 }
 
 type backupStoreJSON struct {
-	Name   string `json:"name"`
+	Name string `json:"name"`
+	// Node is the ID of the store's machine, and `device` is its name.
 	Node   string `json:"node"`
 	Device string `json:"device"`
 	Dir    string `json:"dir"`
 	Bucket string `json:"bucket"`
-	Quota  int64  `json:"quota"`
+	// Quota is the most bytes for one machine, or 0 for as many as are left free.
+	Quota int64 `json:"quota"`
 }
 
 // newBackupStoreJSON takes the names of the stores' machines by NodeID.
@@ -55,6 +57,7 @@ func newBackupStoreJSON(store *snapshotv1.Store, machineNames map[string]string)
 // listedStoreJSON is a store with its state.
 type listedStoreJSON struct {
 	backupStoreJSON
+	// State is `ok`, `failed`, `offline` or `unknown`.
 	State  string `json:"state"`
 	Reason string `json:"reason"`
 }
@@ -74,6 +77,7 @@ func (a *app) listStores(ctx context.Context, c *client.Local) error {
 		}
 	})
 	if a.json {
+		// JSON of snapshots stores.
 		return a.printJSON(nonNil(stores))
 	}
 	if len(stores) == 0 {
@@ -190,6 +194,7 @@ func (a *app) saveStoreCommand(replace bool, cmd *cobra.Command) *cobra.Command 
 		}
 		settings, _ := backupSettings(ctx, c) // only for the machine's name
 		if a.json {
+			// JSON of snapshots stores add, snapshots stores set.
 			return a.printJSON(newBackupStoreJSON(store, settings.GetDevices()))
 		}
 		a.say("Store %s is %s on %s.", store.GetName(), printable(store.GetDir()+store.GetBucket()), printable(settings.GetDevices()[store.GetNode()]))
@@ -266,7 +271,10 @@ func (a *app) removeSettingCommand(noun string, names func(context.Context, *cli
 			req.DryRun = dry
 			_, err := c.Snapshots.Remove(ctx, req)
 			return noun + " " + printable(args[0]), err
-		}, func() any { return map[string]any{"name": args[0], "dry_run": *dry} })
+		}, func() any {
+			// JSON of snapshots stores remove, snapshots plans remove.
+			return map[string]any{"name": args[0], "dry_run": *dry}
+		})
 	})
 	return cmd
 }

@@ -18,18 +18,24 @@ import (
 )
 
 type sourceJSON struct {
-	Name     string            `json:"name"`
-	Kind     string            `json:"kind"`
-	Target   string            `json:"target"`
-	State    string            `json:"state"`
-	Reason   string            `json:"reason"`
-	Poller   string            `json:"poller"`
-	Pollers  []string          `json:"pollers"`
-	Devices  uint32            `json:"devices"`
+	Name   string `json:"name"`
+	Kind   string `json:"kind"`
+	Target string `json:"target"`
+	// State is `online`, `offline` or `unknown`, and `reason` says why it is not online.
+	State  string `json:"state"`
+	Reason string `json:"reason"`
+	// Poller polls the source now, and is empty where none does.
+	Poller string `json:"poller"`
+	// Pollers are all that may poll it.
+	Pollers []string `json:"pollers"`
+	Devices uint32   `json:"devices"`
+	// States counts its devices under `online`, `offline` and `unknown`. It also has `stopped` where somebody
+	// has stopped virtual machines.
 	States   map[string]uint32 `json:"states"`
 	Site     string            `json:"site"`
 	Customer string            `json:"customer"`
 	Tags     []string          `json:"tags"`
+	// Every is a duration such as `1m`.
 	Every    string            `json:"every"`
 	Options  map[string]string `json:"options"`
 	Secret   bool              `json:"has_secret"`
@@ -43,7 +49,8 @@ type sourceJSON struct {
 // changedSourceJSON is what add, set and remove print.
 type changedSourceJSON struct {
 	sourceJSON
-	DryRun    bool `json:"dry_run"`
+	DryRun bool `json:"dry_run"`
+	// Unchanged is true if [`--replace`](automation.md#setup-that-can-be-repeated) has signed nothing.
 	Unchanged bool `json:"unchanged,omitempty"`
 }
 
@@ -115,6 +122,7 @@ policy names.`,
 			}
 			switch {
 			case a.json:
+				// JSON of sources.
 				return a.printJSON(out)
 			case len(rows) == 0:
 				a.say("No sources that you may see. To find devices: warren discover\nTo add one: warren sources add KIND NAME TARGET")
@@ -160,6 +168,7 @@ func newSourcesShow(a *app) *cobra.Command {
 			}
 			s := sourceOf(status)
 			if a.json {
+				// JSON of sources show.
 				return a.printJSON(s)
 			}
 			pollers := strings.Join(s.Pollers, ", ")
@@ -224,7 +233,10 @@ source of the same name starts without history; "warren sources set" keeps it.`,
 					return fmt.Sprintf("%s, its devices (%d) and their history", what, s.Devices), err
 				}
 				return what + " and its history", err
-			}, func() any { return changedSourceJSON{sourceJSON: s, DryRun: dry} })
+			}, func() any {
+				// JSON of sources remove.
+				return changedSourceJSON{sourceJSON: s, DryRun: dry}
+			})
 		}),
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would be removed, remove nothing")

@@ -142,6 +142,7 @@ func (a *app) saveSource(ctx context.Context, c *client.Local, req *agentlessv1.
 	who := strings.Join(s.Pollers, " or ")
 	switch {
 	case a.json:
+		// JSON of sources add, sources set.
 		return a.printJSON(changedSourceJSON{s, req.GetDryRun(), status.GetUnchanged()})
 	case status.GetUnchanged():
 		a.say("Nothing changes: %s polls %s every %s.", who, s.Name, s.Every)

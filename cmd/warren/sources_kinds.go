@@ -12,20 +12,24 @@ import (
 )
 
 type kindJSON struct {
-	Name    string       `json:"name"`
-	Help    string       `json:"help"`
-	Example string       `json:"example"`
+	Name string `json:"name"`
+	Help string `json:"help"`
+	// Example is an example of a target.
+	Example string `json:"example"`
+	// Secret says what the secret is, and is empty for a kind that takes none.
 	Secret  string       `json:"secret"`
 	Options []optionJSON `json:"options"`
 }
 
 type optionJSON struct {
-	Name    string   `json:"name"`
+	Name string `json:"name"`
+	// Type is `text`, `flag`, `number`, `duration`, `regexp` or `file`.
 	Type    string   `json:"type"`
 	Help    string   `json:"help"`
 	Default string   `json:"default"`
 	Choices []string `json:"choices"`
-	List    bool     `json:"list"`
+	// List means that the option can be repeated.
+	List bool `json:"list"`
 }
 
 func kindOf(k *agentlessv1.Kind) kindJSON {
@@ -79,6 +83,7 @@ func newSourcesKinds(a *app) *cobra.Command {
 				rows = append(rows, []string{k.GetName(), k.GetExample(), k.GetHelp()})
 			}
 			if a.json {
+				// JSON of sources kinds: This is printed if no kind is named.
 				return a.printJSON(out)
 			}
 			return a.table([]string{"KIND", "TARGET", "WHAT IT READS"}, rows)
@@ -92,6 +97,7 @@ func (a *app) showKind(name string) error {
 	}
 	k := kindOf(client.SourceKind(name))
 	if a.json {
+		// JSON of sources kinds: This is printed if a kind is named.
 		return a.printJSON(k)
 	}
 	fmt.Fprintf(a.out, "%s\n  warren sources add %s NAME %s\n\n", k.Help, k.Name, k.Example)

@@ -16,9 +16,10 @@ import (
 type profileJSON struct {
 	Name    string `json:"name"`
 	Summary string `json:"summary"`
-	Author  string `json:"author"`
-	Saved   string `json:"saved"`
-	Text    string `json:"text"`
+	// Author is empty for a built-in profile.
+	Author string `json:"author"`
+	Saved  string `json:"saved"`
+	Text   string `json:"text"`
 }
 
 func profileOf(l *agentlessv1.ListedProfile) profileJSON {
@@ -57,6 +58,7 @@ whose OIDs a device answers is used for it.`,
 				return err
 			}
 			if a.json {
+				// JSON of sources profiles.
 				return a.printJSON(all)
 			}
 			var rows [][]string
@@ -81,6 +83,7 @@ func newProfilesShow(a *app) *cobra.Command {
 			all, err := listProfiles(ctx, c)
 			for _, p := range all {
 				if p.Name == args[0] && a.json {
+					// JSON of sources profiles show.
 					return a.printJSON(p)
 				} else if p.Name == args[0] {
 					_, err := a.out.Write([]byte(p.Text))
@@ -112,6 +115,7 @@ a built-in one. For admins.`,
 				return err
 			}
 			if a.json {
+				// JSON of sources profiles add.
 				return a.printJSON(profileOf(r))
 			}
 			a.say("Saved the profile %s: %s\nTo see whether it fits a device: warren sources test NAME", r.GetProfile().GetName(), printable(r.GetProfile().GetSummary()))
@@ -136,6 +140,7 @@ func newProfilesRemove(a *app) *cobra.Command {
 				removed, err = c.Sources.RemoveProfile(ctx, &agentlessv1.RemoveRequest{Name: args[0], DryRun: dry})
 				return "the profile " + args[0], err
 			}, func() any {
+				// JSON of sources profiles remove.
 				return struct {
 					profileJSON
 					DryRun bool `json:"dry_run"`

@@ -14,8 +14,10 @@ import (
 )
 
 type sourceTestJSON struct {
-	Name     string             `json:"name"`
-	OK       bool               `json:"ok"`
+	Name string `json:"name"`
+	// OK means that the device is online.
+	OK bool `json:"ok"`
+	// State is `online`, `offline` or `unknown`, and `reason` says why it is not online.
 	State    string             `json:"state"`
 	Reason   string             `json:"reason"`
 	Poller   string             `json:"poller"`
@@ -27,7 +29,7 @@ type sourceTestJSON struct {
 type polledSeriesJSON struct {
 	Name   string            `json:"name"`
 	Labels map[string]string `json:"labels"`
-	// Value is text, since it may be NaN.
+	// Value is a number as text, since it may be `NaN`.
 	Value string `json:"value"`
 }
 
@@ -85,6 +87,7 @@ func (a *app) trySource(ctx context.Context, c *client.Local, name string, req *
 		}
 	}
 	if a.json {
+		// JSON of sources test, sources add --test: This is also printed if the device is not online.
 		err = a.printJSON(out)
 	} else {
 		err = writeLines(a.out, lines)

@@ -23,8 +23,10 @@ import (
 const matchWait = 2 * time.Second
 
 type sshConfigJSON struct {
-	Config     string            `json:"config"`
-	Hosts      []string          `json:"hosts"`
+	Config string   `json:"config"`
+	Hosts  []string `json:"hosts"`
+	// Conflicts gives, for each device whose name you already use for a host, the file that has it. `--install`
+	// leaves those devices out of `hosts`.
 	Conflicts  map[string]string `json:"conflicts"`
 	KnownHosts string            `json:"known_hosts"`
 	UserConfig string            `json:"user_config"`
@@ -213,6 +215,7 @@ func (s *sshSetup) uninstall() error {
 }
 
 func (s *sshSetup) report(text string, changed bool) error {
+	// JSON of ssh-config: With `--match` it prints nothing.
 	return s.printJSON(sshConfigJSON{
 		Config: text, Hosts: nonNil(s.config.Devices), Conflicts: s.conflicts, Changed: changed, DryRun: s.dryRun,
 		KnownHosts: sshconfig.KnownHostsPath(s.files.HostKey), UserConfig: s.files.UserConfig(), Included: s.files.Included,

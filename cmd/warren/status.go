@@ -27,30 +27,42 @@ type controllerJSON struct {
 }
 
 type problemJSON struct {
-	Code     string `json:"code"`
+	// Code is stable, and new codes may be added. [The command line](cli.md#problems) explains them.
+	Code string `json:"code"`
+	// Severity is `critical` if something does not work, `warning` if it works less well or less safely, or
+	// `info` for advice.
 	Severity string `json:"severity"`
-	Target   string `json:"target"`
-	Since    string `json:"since"`
-	Summary  string `json:"summary"`
-	Hint     string `json:"hint"`
+	// Target names the machine concerned, if there is one.
+	Target  string `json:"target"`
+	Since   string `json:"since"`
+	Summary string `json:"summary"`
+	Hint    string `json:"hint"`
 }
 
 type statusJSON struct {
-	Mesh          string           `json:"mesh"`
-	MeshID        string           `json:"mesh_id"`
-	Node          nodeJSON         `json:"node"`
-	Ready         bool             `json:"ready"`
-	Leader        string           `json:"leader"`
-	Controllers   []controllerJSON `json:"controllers"`
-	Revision      uint64           `json:"revision"`
-	PeersOnline   uint32           `json:"peers_online"`
-	PeersTotal    uint32           `json:"peers_total"`
-	Warnings      []string         `json:"warnings"`
-	Problems      []problemJSON    `json:"problems"`
-	PendingPhrase string           `json:"pending_phrase,omitempty"`
-	Support       string           `json:"support,omitempty"`
-	Services      []string         `json:"services,omitempty"`
-	Backup        string           `json:"backup,omitempty"`
+	Mesh   string   `json:"mesh"`
+	MeshID string   `json:"mesh_id"`
+	Node   nodeJSON `json:"node"`
+	// Ready means that the socket and the mesh's network are up. It does not need a leader.
+	Ready bool `json:"ready"`
+	// Leader is empty where none is known.
+	Leader      string           `json:"leader"`
+	Controllers []controllerJSON `json:"controllers"`
+	Revision    uint64           `json:"revision"`
+	PeersOnline uint32           `json:"peers_online"`
+	PeersTotal  uint32           `json:"peers_total"`
+	// Warnings has the problems as sentences.
+	Warnings []string `json:"warnings"`
+	// Problems begins with the most severe.
+	Problems []problemJSON `json:"problems"`
+	// PendingPhrase is there while the machine is waiting for approval.
+	PendingPhrase string `json:"pending_phrase,omitempty"`
+	// Support is the [level of support](byod.md#levels-of-support) of a private machine.
+	Support string `json:"support,omitempty"`
+	// Services lists what the policy lets a private machine reach.
+	Services []string `json:"services,omitempty"`
+	// Backup says in a sentence where [backups of the controller](rebuild.md) are, if this machine knows of any.
+	Backup string `json:"backup,omitempty"`
 }
 
 func newStatus(a *app) *cobra.Command {
@@ -71,6 +83,7 @@ examine this machine more closely, run warren doctor.`,
 				return fault.New(fault.Unavailable, "the node runs, but is not ready as a member of a mesh").Try("warren status")
 			}
 			if a.json {
+				// JSON of status.
 				return a.printJSON(statusOf(s))
 			}
 			var waiting []claimant

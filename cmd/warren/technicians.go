@@ -14,16 +14,19 @@ import (
 )
 
 type technicianJSON struct {
-	Name    string `json:"name"`
-	Key     string `json:"key"`
-	Admin   bool   `json:"admin"`
+	Name  string `json:"name"`
+	Key   string `json:"key"`
+	Admin bool   `json:"admin"`
+	// Node is the name of the machine that they work from.
 	Node    string `json:"node"`
 	Revoked bool   `json:"revoked"`
-	Until   string `json:"until"`
-	// Passphrase is "set", "none" or "unknown".
-	Passphrase string        `json:"passphrase"`
-	Manages    []mandateJSON `json:"manages"`
-	// ServiceAccount marks software, which reads and proposes.
+	// Until is when their access ends by itself.
+	Until string `json:"until"`
+	// Passphrase is `set`, `none` or `unknown`. Only admins are told, and only while a controller answers.
+	Passphrase string `json:"passphrase"`
+	// Manages lists their [mandates](managers.md).
+	Manages []mandateJSON `json:"manages"`
+	// ServiceAccount marks [software](automation.md), which reads and proposes.
 	ServiceAccount bool `json:"service_account"`
 }
 
@@ -77,6 +80,7 @@ word: nobody can check it from another machine.`,
 				rows = append(rows, row)
 			}
 			if a.json {
+				// JSON of technicians.
 				return a.printJSON(out)
 			}
 			head := []string{"NAME", "ROLE", "WORKS FROM", "STATE"}
@@ -160,7 +164,9 @@ sessions are closed.`,
 				}
 			}
 			if a.json {
+				// JSON of technicians grant.
 				return a.printJSON(struct {
+					// Grant is the grant's text in the policy.
 					Grant    string   `json:"grant"`
 					Revision uint64   `json:"revision"`
 					DryRun   bool     `json:"dry_run"`

@@ -102,9 +102,12 @@ func (a *app) setMandate(ctx context.Context, c *client.Local, flags *mandateFla
 		}
 	}
 	if a.json {
+		// JSON of technicians grant --manage.
 		return a.printJSON(struct {
 			mandateJSON
-			Manage     bool     `json:"manage"`
+			// Manage is false if the mandate is ended.
+			Manage bool `json:"manage"`
+			// NeedsGrant means that no grant lets them open sessions on the customer's machines.
 			NeedsGrant bool     `json:"needs_grant"`
 			DryRun     bool     `json:"dry_run"`
 			Notes      []string `json:"notes"`

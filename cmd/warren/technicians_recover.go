@@ -105,6 +105,7 @@ func (a *app) recoverAdmin(ctx context.Context, c *client.Local, req *warrenv1.R
 	if r.GetLost() != nil {
 		revoked = append(revoked, r.GetLost().GetName())
 	}
+	// JSON of technicians recover.
 	return a.printJSON(map[string]any{"name": req.GetName(), "revoked": nonNil(revoked), "other_admins": nonNil(r.GetOtherAdmins()), "dry_run": dry})
 }
 
@@ -216,6 +217,7 @@ to be sealed again.`,
 		if err != nil || !a.json {
 			return err
 		}
+		// JSON of technicians replace-recovery-key: `secrets` names the secrets that have to be sealed again.
 		return a.printJSON(map[string]any{"file": args[0], "dry_run": *dry, "secrets": nonNil(secrets)})
 	})
 	return cmd

@@ -20,11 +20,13 @@ const standingWait = 5 * time.Second
 
 type standingJSON struct {
 	endedItemJSON
+	// TakenOver means that the item was taken over, or for a ticket that it was freed.
 	TakenOver bool `json:"taken_over"`
 }
 
 // leavingJSON is what the revocation of a technician adds to revokedJSON.
 type leavingJSON struct {
+	// Standing lists what stops without the technician.
 	Standing []standingJSON `json:"standing,omitempty"`
 	knownSecretsJSON
 }
@@ -194,6 +196,7 @@ func (r *technicianRemoval) finish(who *warrenv1.RevokeResponse, all *customerv1
 		r.sayRevoked(who, r.dry)
 		return nil
 	}
+	// JSON of technicians remove: This is printed for one machine or technician.
 	return r.printJSON(newRevokedJSON(who, r.dry, leavingOf(all, r.known)))
 }
 

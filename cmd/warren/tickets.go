@@ -207,38 +207,50 @@ func (a *app) sayAnsweredReplies(t *deskv1.Ticket) {
 }
 
 type ticketJSON struct {
-	ID        string            `json:"id"`
-	Title     string            `json:"title"`
-	State     string            `json:"state"`
-	Customer  string            `json:"customer"`
-	Device    string            `json:"device"`
-	Requester string            `json:"requester"`
-	Mail      string            `json:"mail"`
-	Alert     string            `json:"alert"`
-	Assignee  string            `json:"assignee"`
-	Critical  bool              `json:"critical"`
-	Crisis    bool              `json:"crisis"`
-	Unsent    bool              `json:"unsent"`
-	Opened    time.Time         `json:"opened"`
-	Deadline  *time.Time        `json:"deadline"`
-	Timeline  []ticketEventJSON `json:"timeline"`
-	Severity  string            `json:"severity"`
-	Unsaved   bool              `json:"unsaved"`
+	ID    string `json:"id"`
+	Title string `json:"title"`
+	// State is `open`, `answered` or `closed`.
+	State     string `json:"state"`
+	Customer  string `json:"customer"`
+	Device    string `json:"device"`
+	Requester string `json:"requester"`
+	Mail      string `json:"mail"`
+	Alert     string `json:"alert"`
+	Assignee  string `json:"assignee"`
+	Critical  bool   `json:"critical"`
+	Crisis    bool   `json:"crisis"`
+	// Unsent tells a requester that no controller is known to have all that they wrote.
+	Unsent bool      `json:"unsent"`
+	Opened time.Time `json:"opened"`
+	// Deadline is null unless `state` is `open`, and is always null for the requester.
+	Deadline *time.Time        `json:"deadline"`
+	Timeline []ticketEventJSON `json:"timeline"`
+	// Severity is that of the ticket's alert, and is otherwise empty.
+	Severity string `json:"severity"`
+	// Unsaved tells a requester that their machine has the ticket in memory only, since its disk is full or
+	// read-only.
+	Unsaved bool `json:"unsaved"`
 
-	Undelivered     string `json:"undelivered,omitempty"`
-	DeliveryUnknown bool   `json:"delivery_unknown,omitempty"`
+	// Undelivered says why an answer was not mailed.
+	Undelivered string `json:"undelivered,omitempty"`
+	// DeliveryUnknown means that the controller cannot tell whether the answers were mailed.
+	DeliveryUnknown bool `json:"delivery_unknown,omitempty"`
 }
 
 type ticketEventJSON struct {
-	ID       string    `json:"id"`
+	ID string `json:"id"`
+	// Kind is one of the [webhook's events](desk.md#another-ticket-system), `note`, `assigned`, `addressed`,
+	// `session` or `job`.
 	Kind     string    `json:"kind"`
 	Time     time.Time `json:"time"`
 	Author   string    `json:"author"`
 	Text     string    `json:"text"`
 	Assignee string    `json:"assignee"`
 	Device   string    `json:"device"`
-	Recorded bool      `json:"recorded"`
-	Mail     string    `json:"mail,omitempty"`
+	// Recorded is true for a session with a [recording](recordings.md).
+	Recorded bool `json:"recorded"`
+	// Mail is the address that the event has set.
+	Mail string `json:"mail,omitempty"`
 }
 
 func ticketOf(t *deskv1.Ticket) ticketJSON {
@@ -317,6 +329,7 @@ func (a *app) printQueue(list *deskv1.TicketList) error {
 	}
 	switch {
 	case a.json:
+		// JSON of tickets: The timelines are empty in this list.
 		return a.printJSON(all)
 	case len(all) == 0:
 		a.say("There are no such tickets. warren tickets --all lists closed ones too.")
@@ -346,6 +359,8 @@ func (a *app) printOutcome(t *deskv1.Ticket, summary string, err error) error {
 	case err != nil:
 		return err
 	case a.json:
+		// JSON of tickets open, tickets answer, tickets note, tickets assign, tickets set, tickets close, tickets
+		// reopen, tickets ask, tickets reply.
 		return a.printJSON(ticketOf(t))
 	case t.GetUnsent() && t.GetUnsaved():
 		a.say("The ticket is sent as soon as the help desk can be reached.")
@@ -364,6 +379,7 @@ func (a *app) printTicket(from *deskv1.Ticket) error {
 		a.warnOfUndelivered(t.ID, t.Undelivered)
 	}
 	if a.json {
+		// JSON of tickets show, tickets mine.
 		return a.printJSON(t)
 	}
 	var facts [][]string

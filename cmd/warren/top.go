@@ -98,6 +98,7 @@ func (a *app) printTop(f *fleetv1.LiveFrame, o topOptions) error {
 		width := max(columns(a.out), 80)
 		return writeLines(a.out, slices.Concat(topSummary(f, width, 0), []string{""}, topTable(f, o, width), []string{""}))
 	}
+	// JSON of top: There is one object a second, each on one line.
 	err := json.NewEncoder(a.out).Encode(topOf(f, o))
 	if _, ok := errors.AsType[*json.UnsupportedValueError](err); ok {
 		return fault.New(fault.Unavailable, "device %q sends readings that are not numbers", f.GetDevice()).Try("warren doctor on that machine")
@@ -106,10 +107,12 @@ func (a *app) printTop(f *fleetv1.LiveFrame, o topOptions) error {
 }
 
 type topJSON struct {
-	Device       string             `json:"device"`
-	Time         string             `json:"time"`
-	Uptime       float64            `json:"uptime_seconds"`
-	CPU          topCPUJSON         `json:"cpu"`
+	Device string `json:"device"`
+	// Time is by this machine's clock.
+	Time   string     `json:"time"`
+	Uptime float64    `json:"uptime_seconds"`
+	CPU    topCPUJSON `json:"cpu"`
+	// Load has the averages over 1, 5 and 15 minutes, and is empty where the system has none.
 	Load         []float64          `json:"load"`
 	Memory       topMemoryJSON      `json:"memory"`
 	Swap         topMemoryJSON      `json:"swap"`
@@ -121,6 +124,7 @@ type topJSON struct {
 }
 
 type topCPUJSON struct {
+	// Used is from 0 to 1 for all cores together, and `cores` has that ratio for each.
 	Used  float64   `json:"used_ratio"`
 	Cores []float64 `json:"cores"`
 }
@@ -144,13 +148,16 @@ type topInterfaceJSON struct {
 }
 
 type topProcessJSON struct {
-	PID     uint32  `json:"pid"`
-	Name    string  `json:"name"`
-	User    string  `json:"user"`
-	State   string  `json:"state"`
+	PID  uint32 `json:"pid"`
+	Name string `json:"name"`
+	User string `json:"user"`
+	// State is `running`, `sleeping`, `waiting`, `stopped`, `zombie` or empty.
+	State string `json:"state"`
+	// CPU is 1 for one whole core.
 	CPU     float64 `json:"cpu_ratio"`
 	Memory  float64 `json:"memory_bytes"`
 	Threads uint32  `json:"threads"`
+	// Sockets and `files` are null where the device could not count them.
 	Sockets *uint32 `json:"sockets"`
 	Files   *uint32 `json:"files"`
 }

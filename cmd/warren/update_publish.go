@@ -12,10 +12,12 @@ import (
 )
 
 type publishedPackageJSON struct {
-	File   string `json:"file"`
+	File string `json:"file"`
+	// Target says what the package is for, such as `amd64.deb` or `program`.
 	Target string `json:"target"`
 	SHA256 string `json:"sha256"`
-	Size   int64  `json:"size"`
+	// Size is in bytes.
+	Size int64 `json:"size"`
 }
 
 type publishedPackagesJSON struct {
@@ -88,6 +90,7 @@ func (a *app) unpublishPackages(ctx context.Context, c *client.Local, dry bool) 
 		done = "No packages are published now. The links in earlier install lines still work until you revoke them."
 	}
 	if a.json {
+		// JSON of update --unpublish: `version` and `packages` are empty.
 		return a.printJSON(publishedPackagesJSON{Packages: []publishedPackageJSON{}, DryRun: dry})
 	}
 	a.say("%s", done)
@@ -123,6 +126,7 @@ func (a *app) publishPackages(ctx context.Context, c *client.Local, args []strin
 		rows = append(rows, []string{p.GetTarget(), size(uint64(p.GetSize())), file})
 	}
 	if a.json {
+		// JSON of update --publish.
 		return a.printJSON(out)
 	}
 	if err := a.table([]string{"FOR", "SIZE", "FILE"}, rows); err != nil {

@@ -26,6 +26,7 @@ func newVersion(a *app) *cobra.Command {
 				return err
 			}
 			if a.json {
+				// JSON of version.
 				return a.printJSON(versionOf())
 			}
 			build := runtime.GOOS + "/" + runtime.GOARCH
@@ -40,6 +41,13 @@ func newVersion(a *app) *cobra.Command {
 	return cmd
 }
 
-func versionOf() map[string]string {
-	return map[string]string{"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH}
+type buildJSON struct {
+	Version string `json:"version"`
+	Go      string `json:"go"`
+	OS      string `json:"os"`
+	Arch    string `json:"arch"`
+}
+
+func versionOf() buildJSON {
+	return buildJSON{Version: version, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 }

@@ -18,14 +18,18 @@ import (
 )
 
 type wakeResultJSON struct {
-	Device string   `json:"device"`
-	State  string   `json:"state"`
-	Via    string   `json:"via"`
-	MACs   []string `json:"macs"`
-	Job    string   `json:"job"`
-	Reason string   `json:"reason"`
-	Hint   string   `json:"hint"`
-	Done   string   `json:"done,omitempty"`
+	Device string `json:"device"`
+	// State is `online`, `sent`, `no-neighbour`, `failed`, or `planned` with `--dry-run`.
+	State string `json:"state"`
+	// Via is the machine that sends the packet, or the poller of a server without an agent.
+	Via  string   `json:"via"`
+	MACs []string `json:"macs"`
+	// Job is the ID of the job that sends it.
+	Job    string `json:"job"`
+	Reason string `json:"reason"`
+	Hint   string `json:"hint"`
+	// Done says what was sent to a server without an agent.
+	Done string `json:"done,omitempty"`
 }
 
 func newWake(a *app) *cobra.Command {
@@ -139,6 +143,7 @@ func (a *app) printWoken(results []*jobv1.WakeResult) (err error) {
 	failed := slices.IndexFunc(results, func(r *jobv1.WakeResult) bool { return r.GetReason() != "" })
 	switch alone := len(results) == 1 && failed == 0; {
 	case a.json:
+		// JSON of wake.
 		err = a.printJSON(all)
 	case !alone:
 		err = a.table([]string{"DEVICE", "STATE", "VIA", "DETAIL"}, rows)
