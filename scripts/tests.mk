@@ -1,7 +1,7 @@
 # The Makefile's tests and checks. docs/dev/tests.md says what runs when.
 
 .PHONY: disk form lint check test quick ci windows promises full full-packages full-tools long race wine-short firefox cross pwsh powershell soak
-.PHONY: test-downloads test-embedded test-packages test-modules test-libraries test-node test-go test-telemetry test-poller test-pages test-install test-browser
+.PHONY: test-packages test-node test-go test-telemetry test-poller test-pages test-install test-browser
 .PHONY: test-units test-scripts test-small-suites test-rest test-restic test-vsphere
 
 # DISK overrides the gigabytes that a run asks for.
@@ -32,21 +32,14 @@ BUILT := WARREN_TEST_BINARY="$(CURDIR)/bin/warren"
 # is new each time, so that Go never takes such a package's result from its cache.
 MISSING = WARREN_TEST_MISSING="$$(mktemp)"; export WARREN_TEST_MISSING; trap 'rm -f "$$WARREN_TEST_MISSING"' EXIT
 
-# Downloads run beside the compiler. Go commands that need the same packages run one
-# after the other, because each would compile them.
 test: ## build, and run the unit tests, the main CLI scripts and one browser test; needs no root
-	@scripts/setup.sh
 	@$(MAKE) disk
-	@$(MAKE) -j 4 test-downloads
-	@$(MAKE) -j 3 test-embedded
-	@$(MAKE) -o codec binary
+	@$(MAKE) parts PURPOSES=test
+	@$(MAKE) -j 2 bin/warren .bin/gotestsum
 	@$(MISSING); \
 	$(MAKE) test-units test-scripts test-small-suites; \
 	missing=$$(sort -fu "$$WARREN_TEST_MISSING" | paste -sd , - | sed 's/,/, /g'); \
 	echo "test: passed$${missing:+; skipped the tests that need $$missing (make full runs them)}"
-
-test-downloads: test-packages test-modules $(NODE_MODULES) telemetry
-test-embedded: test-libraries pages codec poller .bin/gotestsum
 
 # None of these keeps two cores busy.
 test-units:
@@ -56,17 +49,6 @@ test-small-suites:
 
 test-packages:
 	@scripts/setup.sh codec test
-
-# Not ./..., which would walk the folders that npm is writing.
-DEPENDENCIES := go list -deps -test ./cmd/warren ./test/cli
-test-modules:
-	@echo "build: downloading the Go modules that are missing"
-	@$(DEPENDENCIES) >/dev/null
-
-# They do not depend on the files that the binary embeds, which are made meanwhile.
-test-libraries:
-	@echo "build: compiling the libraries that warren uses"
-	@$(GO) build $$($(DEPENDENCIES) | grep -v '^warren')
 
 # In their short form, only these packages run the binary.
 WHOLE_PRODUCT := warren/test/(cli|system)
