@@ -245,10 +245,8 @@ func (a *app) sayJobStored(j *jobv1.Job, p *jobv1.PreviewResponse, did string) e
 		// reboot --name, shutdown --name, software install --name, software remove --name,
 		// patches apply --name, patches undo --name, posture fix --name, posture accept --name,
 		// posture scan --name, sensors update --name, sensors set --name, sensors forget --name,
-		// vms resize --name, vms tag --name: Every command that creates
-		// [a job for later](jobs.md#when-and-where) prints the job, and does not wait for results. Besides
-		// `--name`, the flags `--at`, `--every`, `--window`, `--when-online`, `--continuous` and `--expires`
-		// create one.
+		// vms resize --name, vms tag --name: This is printed for every
+		// [job for later](jobs.md#when-and-where), such as one with `--at` or `--every`.
 		return a.printJSON(jobOf(j))
 	}
 	id := short(j.GetId())

@@ -56,9 +56,8 @@ func (a *app) follow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *
 		// JSON of sensors update, sensors set, sensors forget, vms resize, vms tag, run, service start,
 		// service stop, service restart, service enable, service disable, process kill, reboot, shutdown,
 		// software install, software remove, patches apply, patches undo, posture fix, posture accept,
-		// posture scan: A command prints this in place of the usual output of [run](#run) where it follows a
-		// job that the controllers keep. They keep updates, roll-outs and large jobs of
-		// [sensors and virtual machines](jobs.md#sensors-and-virtual-machines), and roll-outs into a
+		// posture scan: This is printed where the command follows a
+		// [job that the controllers keep](jobs.md#sensors-and-virtual-machines) or a roll-out into a
 		// [crisis](jobs.md#crisis-mode). Results can still be `queued` or `running`.
 		err = a.printJSON(jobResultsJSON{jobJSON: jobOf(j), Results: runResultsOf(results)})
 	} else {

@@ -35,7 +35,7 @@ func newManual(a *app) *cobra.Command {
 				}
 			}
 			if a.json {
-				// JSON of manual.
+				// JSON of a hidden command.
 				return a.printJSON(struct {
 					Files int `json:"files"`
 				}{len(files)})

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"warren/cmd/warren/manual"
@@ -48,7 +47,7 @@ func TestVerbsPageHasEveryFlag(t *testing.T) {
 	sections := sectionsOf(string(manual.Markdown(root)))
 	links := 0
 	for _, cmd := range manual.All(root)[1:] {
-		_, body := section(cmd, sections)
+		body := sections[strings.TrimPrefix(cmd.CommandPath(), "warren ")]
 		link := regexp.MustCompile(`(?m)^As for \[(.+)\]\(.*$`).FindStringSubmatch(body)
 		cmd.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
 			row := regexp.MustCompile("(?m)^\\| `(-., )?--" + f.Name + "[ `]")
@@ -71,51 +70,60 @@ func TestVerbsPageHasEveryFlag(t *testing.T) {
 	}
 }
 
-// TestCommandLinePage: docs/cli.md, written by hand, has each exit code, and says
-// of each command what it prints with --json.
+// TestCommandLinePage checks that docs/cli.md has each exit code, and names only commands and flags that exist.
 func TestCommandLinePage(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/cli.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := readPage(t, "cli.md")
 	for kind := fault.Internal; kind <= fault.Unavailable; kind++ {
-		if !regexp.MustCompile(fmt.Sprintf(`(?m)^\| %d \| %s`, int(kind), kind)).Match(text) {
+		if !regexp.MustCompile(fmt.Sprintf(`(?m)^\| %d \| %s`, int(kind), kind)).MatchString(text) {
 			t.Errorf("docs/cli.md does not explain exit code %d as %q", int(kind), kind)
 		}
 	}
-	root, sections := newRoot(standard()), sectionsOf(string(text))
-	// A section has a shape, links to the section that has it, or says that there is none.
-	shape := regexp.MustCompile(`\{"|\]\(#|no JSON`)
-	for _, cmd := range manual.All(root)[1:] {
-		if !cmd.Runnable() {
-			continue
-		}
-		name, body := section(cmd, sections)
-		if !shape.MatchString(body) {
-			t.Errorf("docs/cli.md has no JSON of %s", cmd.CommandPath())
-		}
-		named := regexp.MustCompile("`([a-z-]+ )*" + cmd.Name() + "[ `]")
-		if "warren "+name != cmd.CommandPath() && !named.MatchString(body) {
-			t.Errorf("docs/cli.md, %s: nothing of %s", name, cmd.CommandPath())
-		}
-	}
+
+	root := newRoot(standard())
 	known := map[string]bool{"--help": true}
 	for _, cmd := range manual.All(root) {
 		for _, set := range []*pflag.FlagSet{cmd.Flags(), cmd.PersistentFlags()} {
 			set.VisitAll(func(f *pflag.Flag) { known["--"+f.Name] = true })
 		}
 	}
-	for _, f := range regexp.MustCompile("--[a-z][a-z-]+").FindAllString(string(text), -1) {
+	for _, f := range regexp.MustCompile("--[a-z][a-z-]+").FindAllString(text, -1) {
 		if !known[f] {
 			t.Errorf("docs/cli.md: there is no %s", f)
 		}
 	}
-	for name := range sections {
-		if _, rest, err := root.Find(strings.Fields(name)); name != "State folder" && (err != nil || len(rest) > 0) {
-			t.Errorf("docs/cli.md: there is no warren %s", name)
+
+	exitCodes, _, _ := strings.Cut(text, "## Problems")
+	for _, cell := range regexp.MustCompile("(?m)^\\| `(.+?)` \\|").FindAllStringSubmatch(exitCodes, -1) {
+		for invocation := range strings.SplitSeq(cell[1], "`, `") {
+			name, _, _ := strings.Cut(invocation, " --")
+			if _, rest, err := root.Find(strings.Fields(name)); err != nil || len(rest) > 0 {
+				t.Errorf("docs/cli.md: there is no warren %s", name)
+			}
 		}
 	}
+}
+
+func TestTheManualSaysWhatEachCommandPrintsWithJSON(t *testing.T) {
+	t.Parallel()
+	described := sectionsOf(readPage(t, "json.md"))
+	withoutJSON := regexp.MustCompile(`except for errors: [^.]+`).FindString(readPage(t, "cli.md"))
+	for _, cmd := range manual.All(newRoot(standard()))[1:] {
+		name := strings.TrimPrefix(cmd.CommandPath(), "warren ")
+		isDescribed := described[name] != ""
+		if !cmd.HasSubCommands() && isDescribed == strings.Contains(withoutJSON, "`"+name+"`") {
+			t.Errorf("%s has to be either in docs/json.md or among those that ignore --json in docs/cli.md; see go doc ./scripts/jsonkeys", name)
+		}
+	}
+}
+
+func readPage(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../docs/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
 }
 
 // TestManualNamesRealVerbs: each command line that the manual shows, in backquotes
@@ -157,31 +165,14 @@ func TestManualNamesRealVerbs(t *testing.T) {
 	}
 }
 
-// sectionsOf returns the text under each heading of the third level, by each of the
-// names in that heading.
+// sectionsOf returns the text under each heading of the third level.
 func sectionsOf(page string) map[string]string {
 	sections := map[string]string{}
 	for _, part := range strings.Split(page, "\n### ")[1:] {
 		heading, body, _ := strings.Cut(part, "\n")
-		body, _, _ = strings.Cut(body, "\n## ")
-		for name := range strings.SplitSeq(heading, ", ") {
-			sections[name] = body
-		}
+		sections[heading], _, _ = strings.Cut(body, "\n## ")
 	}
 	return sections
-}
-
-// section finds where a page speaks of a command: under its own name, or that of
-// the nearest command above it.
-func section(cmd *cobra.Command, sections map[string]string) (name, body string) {
-	words := strings.Fields(cmd.CommandPath())[1:]
-	for n := len(words); n > 0; n-- {
-		name := strings.Join(words[:n], " ")
-		if body := sections[name]; body != "" {
-			return name, body
-		}
-	}
-	return words[0], ""
 }
 
 // TestManPages has each read by the system's own reader, where there is one.

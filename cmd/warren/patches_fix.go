@@ -143,7 +143,7 @@ func (a *app) explainNoFix(plan *jobv1.FixPlan, filter *fleetv1.VulnerabilityFil
 		// JSON of patches apply --cve, patches apply --exploited: This list is printed only where nothing is
 		// open, and is always empty. Otherwise the usual output of `patches apply` is printed once for each
 		// job.
-		return a.printJSON([]runResultJSON{})
+		return a.printJSON([]any{})
 	}
 	a.say("Nothing is open on these machines, so no job was started.")
 	return nil

@@ -273,9 +273,7 @@ func (v *runView) report(spec *jobv1.Spec) error {
 	if v.app.json {
 		// JSON of run, service start, service stop, service restart, service enable, service disable, process
 		// kill, reboot, shutdown, software install, software remove, patches apply, patches undo, posture fix,
-		// posture accept, posture scan, sensors set, sensors forget, vms resize, vms tag: This is printed where
-		// the command runs the job itself, and does not leave it to the controllers. `patches apply` with `--cve`
-		// or `--exploited` prints it once for each job.
+		// posture accept, posture scan, sensors set, sensors forget, vms resize, vms tag.
 		return v.app.printJSON(runJSON{v.job.GetId(), runResultsOf(results)})
 	}
 	if v.group {

@@ -14,7 +14,7 @@ func Markdown(root *cobra.Command) []byte {
 	var b bytes.Buffer
 	w := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	w("# All commands")
-	w("\nThe help text of every command, generated from the binary. [The command line](cli.md) has the conventions, exit codes and JSON output.")
+	w("\nThe help text of every command, generated from the binary. [The command line](cli.md) has the conventions and exit codes, and [JSON output](json.md) what `--json` prints.")
 	w("\n`%s`\n", synopsis(root))
 	markdownFlags(&b, flags(root.PersistentFlags()))
 	group := ""
