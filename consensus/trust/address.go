@@ -10,7 +10,7 @@ func (l *Log) DeviceByAddress(a netip.Addr) (Device, bool) {
 
 	if prefix := l.mesh.Prefix(); prefix.Contains(a) {
 		// The rest of the address is the start of the NodeID.
-		for d := range l.devices.all(a.AsSlice()[prefix.Bits()/8:]) {
+		for d := range valuesUnder(l.devices, a.AsSlice()[prefix.Bits()/8:]) {
 			return l.Device(d.ID)
 		}
 	}

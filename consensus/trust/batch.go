@@ -85,7 +85,7 @@ func foldedBy(entries []decodedEntry, revocations []*warrenv1.Statement) (folded
 // newBatch decodes and indexes the revocations, and notes which of them the entries fold.
 func (l *Log) newBatch(entries []decodedEntry, revocations []*warrenv1.Statement) (*batch, error) {
 	b := &batch{log: l, entries: entries, revocationsByHash: map[[32]byte][]revocation{}, foldedTargets: map[string]struct{}{}}
-	for r := range l.pending.targets.all(nil) {
+	for r := range valuesUnder(l.pending.targets, nil) {
 		b.revocationsByHash[r.hash] = append(b.revocationsByHash[r.hash], r)
 	}
 

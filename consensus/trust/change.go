@@ -118,7 +118,7 @@ func (l *Log) ContainsChange(hash [32]byte, sequence uint64) bool {
 // Changes returns the changes from a sequence on. They are shared and must not be modified.
 func (l *Log) Changes(from uint64) []*warrenv1.Statement {
 	var out []*warrenv1.Statement
-	for c := range l.changes.list.valuesFrom(sequenceKey(from)) {
+	for c := range valuesFrom(l.changes.list, sequenceKey(from)) {
 		out = append(out, c.statement)
 	}
 	return out
@@ -283,7 +283,7 @@ func (l logAt) findMember(id []byte) (Device, bool) {
 
 // anyTechnician reports whether any technician who had joined and was not revoked matches.
 func (l logAt) anyTechnician(match func(Technician) bool) bool {
-	for t := range l.technicians.all(nil) {
+	for t := range valuesUnder(l.technicians, nil) {
 		if match(t) && t.Sequence <= l.entry && !l.wasRevoked(kindTechnician, t.Key) {
 			return true
 		}
@@ -293,7 +293,7 @@ func (l logAt) anyTechnician(match func(Technician) bool) bool {
 
 func (l logAt) countAdmins() int {
 	n := 0
-	for t := range l.technicians.all(nil) {
+	for t := range valuesUnder(l.technicians, nil) {
 		if t.Admin && t.Sequence <= l.entry && !l.wasRevoked(kindTechnician, t.Key) {
 			n++
 		}

@@ -3,8 +3,8 @@ package trust
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"net/netip"
+	"reflect"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -24,20 +24,21 @@ type coder struct {
 	failed  bool
 }
 
-// unpackValue decodes one record of t. If that fails, it marks the log as damaged.
-func unpackValue[V any](t *table, raw string) (v V, ok bool) {
+// unpackValue decodes one record of t into what value points to. If that fails, it marks the log as damaged.
+func unpackValue(t *table, raw string, value any) bool {
 	c := coder{reading: true, in: raw}
-	codeValue(&c, &v)
+	codeValue(&c, value)
 	if c.failed || c.in != "" {
 		t.damage.recordFailure(errors.New("a record cannot be decoded"))
-		return *new(V), false
+		return false
 	}
-	return v, true
+	return true
 }
 
-// codeValue encodes or decodes any type that a Log stores in a tree, or in a list inside one.
-func codeValue[V any](c *coder, value *V) {
-	switch v := any(value).(type) {
+// codeValue encodes or decodes what value points to: any type that a Log stores in a tree, or in a
+// list inside one.
+func codeValue(c *coder, value any) {
+	switch v := value.(type) {
 	case *struct{}: // takes no bytes
 	case *int:
 		codeNumbers(c, v)
@@ -101,8 +102,8 @@ func codeValue[V any](c *coder, value *V) {
 }
 
 // codeSiteValue continues codeValue for the types that describe sites.
-func codeSiteValue[V any](c *coder, value *V) {
-	switch v := any(value).(type) {
+func codeSiteValue(c *coder, value any) {
+	switch v := value.(type) {
 	case *storedSite:
 		c.codeStrings(&v.Name, &v.Label)
 		codeList(c, &v.Routes)
@@ -131,7 +132,7 @@ func codeSiteValue[V any](c *coder, value *V) {
 		c.codePrefix(&v.prefix)
 		codeNumbers(c, &v.count)
 	default:
-		panic(fmt.Sprintf("no layout for %T", (*V)(nil)))
+		panic("no layout for " + reflect.TypeOf(value).String()) // fmt would move every value to the heap
 	}
 }
 

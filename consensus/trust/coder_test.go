@@ -15,13 +15,13 @@ func FuzzCoder(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, data []byte) {
 		t := &table{damage: &damage{}}
 		for _, value := range parseRecords(data) {
-			unpackValue[chainLink](t, string(value))
+			unpackValue(t, string(value), new(chainLink))
 		}
-		unpackValue[Device](t, string(data))
-		unpackValue[Technician](t, string(data))
-		unpackValue[revocation](t, string(data))
-		unpackValue[recordEdit](t, string(data))
-		unpackValue[storedSite](t, string(data))
-		unpackValue[block](t, string(data))
+		unpackValue(t, string(data), new(Device))
+		unpackValue(t, string(data), new(Technician))
+		unpackValue(t, string(data), new(revocation))
+		unpackValue(t, string(data), new(recordEdit))
+		unpackValue(t, string(data), new(storedSite))
+		unpackValue(t, string(data), new(block))
 	})
 }

@@ -144,7 +144,7 @@ func (l *Log) currentDevice(d Device) (Device, bool) {
 // so it is several times as fast.
 func (l *Log) DevicesByID() iter.Seq[Device] {
 	return func(yield func(Device) bool) {
-		for original := range l.devices.all(nil) {
+		for original := range valuesUnder(l.devices, nil) {
 			d, ok := l.currentDevice(original)
 			if ok && l.unfiltered != nil {
 				d, ok = l.filterDevice(d)
@@ -191,8 +191,8 @@ func (l *Log) Devices() iter.Seq[Device] {
 	return func(yield func(Device) bool) {
 		// l.listing is sorted by original name, so the few renamed machines are merged in from
 		// their own sorted list.
-		renamed := slices.Collect(l.changes.names.all(nil))
-		for id := range l.listing.all(nil) {
+		renamed := slices.Collect(valuesUnder(l.changes.names, nil))
+		for id := range valuesUnder(l.listing, nil) {
 			d, ok := l.Device(id)
 			if !ok {
 				continue
@@ -288,7 +288,7 @@ func (l *Log) TechnicianOfNode(id identity.NodeID) (Technician, bool) {
 // Technicians returns all technicians sorted by name, including the revoked ones.
 func (l *Log) Technicians() []Technician {
 	var out []Technician
-	for t := range l.technicians.all(nil) {
+	for t := range valuesUnder(l.technicians, nil) {
 		if l.hidesMachine(t.Node) {
 			continue
 		}
@@ -304,7 +304,7 @@ func (l *Log) Technicians() []Technician {
 // Controllers returns the current controllers, sorted by NodeID.
 func (l *Log) Controllers() []identity.NodeID {
 	var out []identity.NodeID
-	for id := range l.controllers.all(nil) {
+	for id := range valuesUnder(l.controllers, nil) {
 		if l.IsController(id) {
 			out = append(out, id)
 		}
@@ -323,7 +323,7 @@ func (l *Log) InviteUses(invite []byte) []identity.NodeID {
 	if len(invite) != inviteSize {
 		return nil
 	}
-	return slices.Collect(l.inviteUses.all(invite))
+	return slices.Collect(valuesUnder(l.inviteUses, invite))
 }
 
 // HasNewerRecords reports whether any record sets Final or Support. Such a log needs format 9.

@@ -65,7 +65,7 @@ func (l *Log) KeepFrom(other *Log) *Log {
 	}
 
 	invites := []byte{byte(kindInvite)}
-	for _, r := range slices.AppendSeq(slices.Collect(other.folded.targets.all(invites)), other.pending.targets.all(invites)) {
+	for _, r := range slices.AppendSeq(slices.Collect(valuesUnder(other.folded.targets, invites)), valuesUnder(other.pending.targets, invites)) {
 		add(kindInvite, r.target)
 		l = l.Keep(l.admittedByInvite(r.target, other, r.time))
 	}
@@ -83,7 +83,7 @@ func (l *Log) keepAdmitted(earlier *Log) *Log {
 				admitted = append(admitted, l.admittedByInvite(r.GetTarget(), earlier, time.Time{})...)
 			}
 		case kindRecoveryKey:
-			for t := range l.technicians.all(nil) {
+			for t := range valuesUnder(l.technicians, nil) {
 				if !earlier.technicians.has(t.Key) && SignedBy(l.entryAt(t.Sequence), r.GetTarget()) {
 					admitted = append(admitted, &warrenv1.KeptRevocation{Kind: kindTechnician, Target: t.Key})
 				}
@@ -137,7 +137,7 @@ func (l *Log) KeepReplacement(entry *warrenv1.Statement, restoredLen uint64) *Lo
 	}
 
 	revoked := []*warrenv1.KeptRevocation{{Kind: kindRecoveryKey, Target: current.recovery, Replacement: entry}}
-	for t := range l.technicians.all(nil) {
+	for t := range valuesUnder(l.technicians, nil) {
 		// The key's holder chooses the time of an entry, but not its place in the log.
 		appointment := l.entryAt(t.Sequence)
 		isLater := t.Sequence >= parted || SignedAt(appointment).After(SignedAt(entry))
@@ -183,7 +183,7 @@ func (l *Log) Kept() []*warrenv1.KeptRevocation {
 	if l == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Collect(l.kept.all(nil)), func(r *warrenv1.KeptRevocation) bool {
+	return slices.DeleteFunc(slices.Collect(valuesUnder(l.kept, nil)), func(r *warrenv1.KeptRevocation) bool {
 		return !l.OnlyKeeps(r.GetKind(), r.GetTarget())
 	})
 }

@@ -292,7 +292,7 @@ func (l *Log) Stream(from uint64) iter.Seq[*warrenv1.Statement] {
 		if from >= l.Len() {
 			return
 		}
-		for e := range l.entries.valuesFrom(sequenceKey(from)) {
+		for e := range valuesFrom(l.entries, sequenceKey(from)) {
 			if !yield(e.statement) {
 				return
 			}

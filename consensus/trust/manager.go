@@ -222,7 +222,7 @@ func (l *Log) hasOutdatedSigner(c change) bool {
 		if l.Revoked(kindTechnician, key) {
 			return true
 		}
-		for m := range l.mandates.all(key) {
+		for m := range valuesUnder(l.mandates, key) {
 			if m.Sequence > c.body.GetHeadSequence() {
 				return true
 			}

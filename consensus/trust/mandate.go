@@ -117,7 +117,7 @@ func (l *Log) Mandates(key []byte) []Mandate { return l.mandatesAt(key, l.Len())
 
 // MandatesEver lists all mandates that a technician has ever had for a customer, oldest first.
 func (l *Log) MandatesEver(key []byte, label string) []Mandate {
-	all := slices.Collect(l.mandates.all(mandateKeyPrefix(key, identity.CustomerCode(label))))
+	all := slices.Collect(valuesUnder(l.mandates, mandateKeyPrefix(key, identity.CustomerCode(label))))
 	return slices.DeleteFunc(all, func(m Mandate) bool { return m.withdrawn })
 }
 
@@ -129,7 +129,7 @@ func (l *Log) mandatesAt(key []byte, entry uint64) (out []Mandate) {
 
 	// Mandates are sorted by customer and then by sequence, so each replaces its predecessor in
 	// out.
-	for m := range l.mandates.all(key) {
+	for m := range valuesUnder(l.mandates, key) {
 		if m.Sequence > entry {
 			continue
 		}

@@ -62,27 +62,46 @@ func (s *seal) codeFields(c *coder) {
 	c.codeFixed(s.sum[:])
 }
 
-// packable is a tree of any type.
-type packable interface {
-	writeTable(w *tableWriter, from []byte) (count int)
-	loadTable(t *table, count int, resident bool)
+// packable is a tree of any type, with the functions that convert its values.
+type packable struct {
+	records *untypedTree
+	encode  func(c *coder, value any)
+	decode  func(t *table, raw string) (value any, ok bool)
+}
+
+func packing[V any](t *tree[V]) packable {
+	return packable{
+		records: &t.records,
+		encode: func(c *coder, value any) {
+			v := value.(V)
+			codeValue(c, &v)
+		},
+		decode: func(t *table, raw string) (any, bool) {
+			var v V
+			ok := unpackValue(t, raw, &v)
+			return v, ok
+		},
+	}
 }
 
 // packedTrees returns the log's trees, except for the entries and the pending revocations. The
 // large trees grow with the number of machines. The small trees always stay in memory.
 func (l *Log) packedTrees() (large, small []packable) {
 	large = []packable{
-		&l.devices, &l.listing, &l.names, &l.addresses, &l.inviteUses, &l.inviteUseCounts,
-		&l.folded.targets, &l.folded.hashes, &l.folded.order,
-		&l.changes.list, &l.changes.edits, &l.changes.names, &l.changes.clientKeys,
+		packing(&l.devices), packing(&l.listing), packing(&l.names), packing(&l.addresses),
+		packing(&l.inviteUses), packing(&l.inviteUseCounts),
+		packing(&l.folded.targets), packing(&l.folded.hashes), packing(&l.folded.order),
+		packing(&l.changes.list), packing(&l.changes.edits), packing(&l.changes.names), packing(&l.changes.clientKeys),
 	}
 	small = []packable{
-		&l.technicians, &l.technicianNames, &l.technicianNodes, &l.controllers, &l.gateways,
-		&l.sites.byLabel, &l.sites.names, &l.sites.lans, &l.sites.virtual, &l.sites.removed, &l.sites.retired,
+		packing(&l.technicians), packing(&l.technicianNames), packing(&l.technicianNodes),
+		packing(&l.controllers), packing(&l.gateways),
+		packing(&l.sites.byLabel), packing(&l.sites.names), packing(&l.sites.lans.tree),
+		packing(&l.sites.virtual.tree), packing(&l.sites.removed), packing(&l.sites.retired.tree),
 	}
 	// Only a service provider's log has these trees. The stored files of other logs lack them.
 	if l.providerRecords {
-		small = append(small, &l.mandates, &l.vouchedChanges, &l.changes.byMandate)
+		small = append(small, packing(&l.mandates), packing(&l.vouchedChanges), packing(&l.changes.byMandate))
 	}
 	return large, small
 }
@@ -108,31 +127,32 @@ func (l *Log) codeFields(c *coder) {
 }
 
 // writeTable writes the tree's records from a key on, and returns how many the whole tree has.
-func (t *tree[V]) writeTable(w *tableWriter, from []byte) int {
+func (t packable) writeTable(w *tableWriter, from []byte) int {
 	var c coder
 	// Records in memory are encoded first. Records that are on disk already go straight to w.add.
-	t.walk(from, nil, func(key []byte, v V) bool {
+	t.records.walk(from, nil, func(key []byte, v any) bool {
 		c.out = c.out[:0]
-		codeValue(&c, &v)
+		t.encode(&c, v)
 		return w.add(key, c.out)
 	}, w.add)
 	if c.failed {
 		w.err = cmp.Or(w.err, errors.New("a record cannot be encoded"))
 	}
-	return t.count
+	return t.records.count
 }
 
 // loadTable makes the tree read from a table or, if resident is set, loads the table into memory.
-func (t *tree[V]) loadTable(packed *table, count int, resident bool) {
+func (t packable) loadTable(packed *table, count int, resident bool) {
 	if !resident && count > 0 {
-		t.packed = packed
-		t.count = count
+		t.records.packed = packed
+		t.records.count = count
 		return
 	}
 
 	for key, raw := range packed.recordsFrom(nil) {
-		if v, ok := unpackValue[V](packed, string(raw)); ok {
-			*t = t.with(bytes.Clone(key), v)
+		if v, ok := t.decode(packed, string(raw)); ok {
+			t.records.put(bytes.Clone(key), v)
+			t.records.count++
 		}
 	}
 }
@@ -150,7 +170,7 @@ func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error
 	entries := &tableWriter{file: f.Entries, offset: f.EntriesEnd, blockSize: entryBlockSize}
 	var from []byte
 	if earlier != nil {
-		entries.blocks = slices.Clip(earlier.entries.packed.blocks)
+		entries.blocks = slices.Clip(earlier.entries.records.packed.blocks)
 		from = sequenceKey(earlier.Len())
 	}
 
@@ -161,7 +181,7 @@ func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error
 		codeNumbers(&index, &count)
 		codeList(&index, &blocks)
 	}
-	add(&l.entries, entries, from)
+	add(packing(&l.entries), entries, from)
 	tables := &tableWriter{file: f.Tables, blockSize: recordBlockSize}
 	for _, t := range slices.Concat(l.packedTrees()) {
 		add(t, tables, nil)
@@ -234,13 +254,13 @@ func openTables(f Files, index []byte, verifyBlocks bool) (*Log, error) {
 	}
 
 	const entriesResident = false
-	open(&l.entries, f.Entries, entriesResident)
+	open(packing(&l.entries), f.Entries, entriesResident)
 	large, small := l.packedTrees()
 	for i, t := range slices.Concat(large, small) {
 		open(t, f.Tables, f.Resident || i >= len(large))
 	}
 
-	if c.failed || c.in != "" || l.entries.packed == nil {
+	if c.failed || c.in != "" || l.entries.records.packed == nil {
 		return nil, fmt.Errorf("%w: its index cannot be decoded", ErrDamaged)
 	}
 	if err := l.Err(); err != nil {

@@ -48,10 +48,10 @@ func (s *prefixSet) add(p netip.Prefix, n int) {
 // findOverlap finds a prefix in the set that contains p, or else one that p contains.
 func (s *prefixSet) findOverlap(p netip.Prefix) (netip.Prefix, bool) {
 	key := prefixKey(p)
-	if use, ok := s.longestPrefix(key); ok {
+	if use, ok := s.records.longestPrefix(key).(prefixUse); ok {
 		return use.prefix, true
 	}
-	for use := range s.all(key) {
+	for use := range valuesUnder(s.tree, key) {
 		return use.prefix, true
 	}
 	return netip.Prefix{}, false

@@ -215,7 +215,7 @@ func (l logAt) renameDevice(d Device, before, after string) error {
 
 // hasDeviceNamed reports whether a member other than except has the name, or joined under it.
 func (l logAt) hasDeviceNamed(name string, except identity.NodeID) bool {
-	holders := slices.Collect(l.listing.all([]byte(name + "\x00")))
+	holders := slices.Collect(valuesUnder(l.listing, []byte(name + "\x00")))
 	if holder, ok := l.changes.names.get([]byte(name)); ok {
 		holders = append(holders, holder)
 	}
@@ -269,7 +269,7 @@ func (l *Log) MistakenTechnician(key []byte) error {
 // Names returns all names that each machine has ever had, starting with its original name.
 func (l *Log) Names() map[identity.NodeID][]string {
 	out := make(map[identity.NodeID][]string, l.devices.len())
-	for d := range l.devices.all(nil) {
+	for d := range valuesUnder(l.devices, nil) {
 		out[d.ID] = append(out[d.ID], d.Name)
 	}
 
@@ -314,7 +314,7 @@ func (l *Log) Reversals(machines []identity.NodeID) (map[identity.NodeID]*warren
 	}
 
 	// Replay all changes, keeping each record one change behind.
-	for c := range l.changes.list.all(nil) {
+	for c := range valuesUnder(l.changes.list, nil) {
 		var m warrenv1.Change
 		if err := proto.Unmarshal(c.statement.GetPayload(), &m); err != nil {
 			return nil, err

@@ -108,7 +108,7 @@ func (p pendingSet) has(kind warrenv1.RevocationKind, target []byte) bool {
 	if p.targets.len() == 0 {
 		return false
 	}
-	for range p.targets.all(targetKey(kind, target)) {
+	for range valuesUnder(p.targets, targetKey(kind, target)) {
 		return true
 	}
 	return false
@@ -116,7 +116,7 @@ func (p pendingSet) has(kind warrenv1.RevocationKind, target []byte) bool {
 
 // inOrder returns the pending revocations in the order of their arrival.
 func (p pendingSet) inOrder() []revocation {
-	return slices.SortedFunc(p.targets.all(nil), func(a, b revocation) int {
+	return slices.SortedFunc(valuesUnder(p.targets, nil), func(a, b revocation) int {
 		return int(a.arrival) - int(b.arrival)
 	})
 }
@@ -271,7 +271,7 @@ func (l *Log) Revocations() []*warrenv1.Statement { return l.revocationsAfter(0)
 // revocationsAfter is Revocations without the first skip folded revocations.
 func (l *Log) revocationsAfter(skip int) []*warrenv1.Statement {
 	var out []*warrenv1.Statement
-	for r := range l.folded.order.valuesFrom(sequenceKey(uint64(skip))) {
+	for r := range valuesFrom(l.folded.order, sequenceKey(uint64(skip))) {
 		out = append(out, r.statement)
 	}
 	for _, r := range l.pending.inOrder() {
@@ -309,7 +309,7 @@ func (l *Log) FoldsAll(s *warrenv1.Statement) bool {
 		return true
 	}
 
-	for r := range l.pending.targets.all(nil) {
+	for r := range valuesUnder(l.pending.targets, nil) {
 		if !slices.ContainsFunc(e.GetRevocations(), func(h []byte) bool { return bytes.Equal(h, r.hash[:]) }) {
 			return false
 		}

@@ -108,7 +108,7 @@ type nameUse struct {
 // Sites returns all sites, sorted by label.
 func (l *Log) Sites() []Site {
 	var out []Site
-	for s := range l.sites.byLabel.all(nil) {
+	for s := range valuesUnder(l.sites.byLabel, nil) {
 		if !l.hidesSite(s.Site) {
 			out = append(out, s.Site)
 		}
@@ -129,7 +129,7 @@ func (l *Log) Site(nameOrLabel string) (Site, bool) {
 // gateways whose records have expired. The empty label has no gateways.
 func (l *Log) Gateways(label string) []Device {
 	var out []Device
-	for id := range l.gateways.all([]byte(label + "\x00")) {
+	for id := range valuesUnder(l.gateways, []byte(label + "\x00")) {
 		if d, _ := l.Device(id); !d.Revoked && d.Site != "" { // a gateway that is hidden from the viewer has no site
 			out = append(out, d)
 		}
