@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Installs bin/warren into a temporary prefix, types what the demo prints, and uninstalls.
+# Checks what a build without the codecs says. Then installs bin/warren into a temporary prefix,
+# types what the demo prints, and uninstalls.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 dir=$(mktemp -d /tmp/warren-install.XXXXXX) # short, for the sockets
@@ -25,6 +26,18 @@ eventually() {
 mkdir "$dir/tools"
 for tool in bash dirname find grep install make mkdir mktemp rm; do ln -s "$(command -v $tool)" "$dir/tools"; done
 bare_make() { MAKEFLAGS='' PATH=$dir/tools make "$@" 2>&1; }
+
+# Without a C compiler and without apt, a build stops before it compiles anything, and says what to install.
+mkdir "$dir/go-only"
+for tool in awk git go id; do ln -s "$(command -v $tool)" "$dir/go-only"; done
+without_codecs() { MAKEFLAGS='' VIDEO='' PATH=$dir/tools:$dir/go-only make "$@" 2>&1; }
+if said=$(without_codecs build) || [[ $said != *"no video"*"apt-get install libvpx-dev"* || $said == *compiling* ]]; then
+	fail "make build without the codecs said: $said"
+fi
+said=$(without_codecs check-video VIDEO=optional) || fail "$said"
+for target in build dist; do
+	[[ $(without_codecs -n $target) == *"scripts/setup.sh codec"* ]] || fail "make $target does not install the codecs' packages"
+done
 
 mkdir -p "$prefix/bin"
 echo "the distribution's" >"$prefix/bin/restic"
