@@ -198,12 +198,7 @@ func (a *app) printPreview(spec *jobv1.Spec, p *jobv1.PreviewResponse, script *j
 		if script != nil {
 			out.Script = new(scriptOf(script))
 		}
-		// JSON of run --dry-run, service start --dry-run, service stop --dry-run, service restart --dry-run,
-		// service enable --dry-run, service disable --dry-run, process kill --dry-run, reboot --dry-run,
-		// shutdown --dry-run, software install --dry-run, software remove --dry-run, patches apply --dry-run,
-		// patches undo --dry-run, posture fix --dry-run, posture accept --dry-run, posture scan --dry-run,
-		// sensors update --dry-run, sensors set --dry-run, sensors forget --dry-run, vms resize --dry-run,
-		// vms tag --dry-run, job create --dry-run, update --dry-run.
+		// JSON of run --dry-run.
 		return a.printJSON(out)
 	}
 	a.sayPreview(spec, p)
@@ -240,13 +235,13 @@ func (a *app) createJob(ctx context.Context, c *client.Local, spec *jobv1.Spec, 
 func (a *app) sayJobStored(j *jobv1.Job, p *jobv1.PreviewResponse, did string) error {
 	a.warnOfRefusals(p)
 	if a.json {
-		// JSON of job create, update, run --name, service start --name, service stop --name,
-		// service restart --name, service enable --name, service disable --name, process kill --name,
-		// reboot --name, shutdown --name, software install --name, software remove --name,
-		// patches apply --name, patches undo --name, posture fix --name, posture accept --name,
-		// posture scan --name, sensors update --name, sensors set --name, sensors forget --name,
-		// vms resize --name, vms tag --name: This is printed for every
-		// [job for later](jobs.md#when-and-where), such as one with `--at` or `--every`.
+		// JSON of job create, update, run --name, service start --name, service stop --name, service
+		// restart --name, service enable --name, service disable --name, process kill --name, reboot --name,
+		// shutdown --name, software install --name, software remove --name, patches apply --name, patches
+		// undo --name, posture fix --name, posture accept --name, posture scan --name, sensors set --name,
+		// sensors forget --name, vms resize --name, vms tag --name: This is printed for every
+		// [job for later](jobs.md#jobs-for-later). The command has
+		// [further outputs](cli.md#commands-that-start-a-job).
 		return a.printJSON(jobOf(j))
 	}
 	id := short(j.GetId())

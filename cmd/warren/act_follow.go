@@ -53,12 +53,8 @@ func (a *app) follow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *
 		f.observe(results)
 	}
 	if a.json {
-		// JSON of sensors update, sensors set, sensors forget, vms resize, vms tag, run, service start,
-		// service stop, service restart, service enable, service disable, process kill, reboot, shutdown,
-		// software install, software remove, patches apply, patches undo, posture fix, posture accept,
-		// posture scan: This is printed where the command follows a
-		// [job that the controllers keep](jobs.md#sensors-and-virtual-machines) or a roll-out into a
-		// [crisis](jobs.md#crisis-mode). Results can still be `queued` or `running`.
+		// JSON of run, sensors update: This is printed only where the command
+		// [follows a stored job](cli.md#commands-that-start-a-job), as `sensors update` does by default.
 		err = a.printJSON(jobResultsJSON{jobJSON: jobOf(j), Results: runResultsOf(results)})
 	} else {
 		a.say("")

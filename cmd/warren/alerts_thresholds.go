@@ -26,12 +26,13 @@ type thresholdJSON struct {
 	Max         *float64         `json:"max"`
 	InForce     bool             `json:"in_force"`
 	Adjustments []adjustmentJSON `json:"adjustments"`
-	// Holds is the adjustment that holds for the device, and is there only with `--device`.
+	// Holds is the adjustment that holds for the device, and is there only with `--device`. Its `on` may
+	// also be `default`.
 	Holds *adjustmentJSON `json:"holds,omitempty"`
 }
 
 type adjustmentJSON struct {
-	// On is `everything`, `customer:C`, `site:S` or a device's name. In `holds` it may also be `default`.
+	// On is `everything`, `customer:C`, `site:S` or a device's name.
 	On    string   `json:"on"`
 	Off   bool     `json:"off"`
 	Value *float64 `json:"value"`

@@ -23,7 +23,9 @@ type replacedJSON struct {
 	// Replaces is the old machine's ID, or the old technician's key.
 	Replaces string `json:"replaces"`
 	DryRun   bool   `json:"dry_run"`
-	// Items has the steps of the replacement, and then what is not handed over.
+	// Items has the steps of the replacement, and then what is not handed over. An item's `kind` is as in
+	// [customers offboard](#customers-offboard), or a further one such as `record` or `key`. Its `note` is a
+	// remark in English.
 	Items []standingJSON `json:"items"`
 }
 

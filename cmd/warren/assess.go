@@ -76,7 +76,8 @@ type readinessJSON struct {
 	// Undecided has the components that hold an operation back and have no decision.
 	Undecided      []blockerJSON `json:"undecided"`
 	TotalUndecided uint32        `json:"total_undecided"`
-	// Conflicts has the [rows](#register-list) of the components that conflict with others.
+	// Conflicts has the [rows](#register-list) of up to 100 components that conflict with others, which
+	// their field `conflicts_with` names.
 	Conflicts      []rowJSON `json:"conflicts"`
 	TotalConflicts uint32    `json:"total_conflicts"`
 }

@@ -37,6 +37,7 @@ type recordJSON struct {
 	Actors []partyJSON       `json:"actors"`
 	Target partyJSON         `json:"target"`
 	Before map[string]string `json:"before"`
+	// After has values that depend on `act`, such as `session`, `verb` and `os_user` for `session opened`.
 	After  map[string]string `json:"after"`
 	Reason string            `json:"reason"`
 	// Statement is the hash of what was signed.

@@ -23,7 +23,8 @@ import (
 type bundleJSON struct {
 	File  string `json:"file"`
 	Bytes int    `json:"bytes"`
-	// Items names the files in the archive.
+	// Items names the files in the archive: `version.json`, `doctor.json`, `status.json`, `peers.json`,
+	// `warren.yaml`, `log.txt` and `goroutines.txt`.
 	Items []string `json:"items"`
 }
 

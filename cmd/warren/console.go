@@ -52,8 +52,10 @@ func (a *app) enter(ctx context.Context, c *client.Local, page string, noOpen bo
 		return err
 	}
 	if a.json {
-		// JSON of console, desktop, sessions watch: `url` is the page's one-time address. `sessions watch`
-		// prints this only for a desktop.
+		// JSON of console, desktop: `url` is the page's one-time address.
+
+		// JSON of sessions watch: This is printed only for a desktop, and `url` is the page's one-time
+		// address.
 		return a.printJSON(map[string]string{"url": url})
 	}
 	if _, err := fmt.Fprintln(a.out, url); err != nil || noOpen || !hasDisplay() {

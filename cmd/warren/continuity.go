@@ -36,7 +36,8 @@ type planSectionJSON struct {
 	Kind     string `json:"kind"`
 	Customer string `json:"customer"`
 	Title    string `json:"title"`
-	// Rows have a text in the plan's language for each column.
+	// Rows have a text in the plan's language for each column, under keys such as `step` and `component` in
+	// the section `recovery`.
 	Rows []map[string]string `json:"rows"`
 }
 

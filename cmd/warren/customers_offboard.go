@@ -24,27 +24,12 @@ import (
 type endedItem = customerv1.OffboardingItem
 
 type endedItemJSON struct {
-	// Kind is `invite`, `claim`, `job`, `check`, `remediation`, `window`, `silence`, `report`, `alerts`,
-	// `receiver`, `script`, `search`, `secret`, `acceptance`, `request`, `crisis`, `backup-plan`,
-	// `backup-store`, `backup`, `policy`, `tickets`, `recordings`, `register`, `source`, `route`, `host`,
-	// `exit`, `machine`, `client` or `technician`. A technician who leaves may also have a `ticket`, and
-	// `approve --replaces` has further kinds, such as `record` and `key`.
 	Kind string `json:"kind"`
-	// Name is the number of tickets, recordings or rows for the kinds `tickets`, `recordings` and `register`.
 	Name string `json:"name"`
-	// ID is, for a `backup`, the place where it is kept.
-	ID string `json:"id"`
-	// Note is a word or empty, except that `approve --replaces` has a remark in English.
-	// - In `left` it says why the item is left: `controller`, `own` (you work from it), `admin` (an admin
-	//   works from it), `shared` (it covers others too), `used` (a plan that goes on needs the store) or
-	//   `kept` (backups are not deleted).
-	// - In `standing` it is `wider` (an admin's signature makes it count for all that it matches), `secrets`
-	//   (it cannot be signed anew without them), `approval` (it needs a second admin), `link` (the technician
-	//   knows the invite's secret), `managed` (it stays after they have left, as an acceptance or a manager's
-	//   work does), `pollers` (no new poller takes it) or `assigned` (a ticket, for which `taken_over` means
-	//   freed).
+	ID   string `json:"id"`
 	Note string `json:"note"`
-	// Mutes is what a window or a silence mutes. Only these have `author`, and `until` or `every`.
+	// Mutes is what an item of the kind `window` or `silence` mutes. Only those kinds have `author`, and
+	// `until` or `every`.
 	Mutes  []string `json:"mutes,omitempty"`
 	Author string   `json:"author,omitempty"`
 	Until  string   `json:"until,omitempty"`
@@ -87,9 +72,20 @@ type offboardedJSON struct {
 	DryRun     bool   `json:"dry_run"`
 	Offboarded bool   `json:"offboarded"`
 	// Export is the folder of the export, and is empty if this call wrote none.
-	Export string          `json:"export"`
-	Ended  []endedItemJSON `json:"ended"`
-	Left   []endedItemJSON `json:"left"`
+	Export string `json:"export"`
+	// Ended lists what is ended.
+	// - `kind` is `invite`, `claim`, `job`, `check`, `remediation`, `window`, `silence`, `report`, `alerts`,
+	//   `receiver`, `script`, `search`, `secret`, `acceptance`, `request`, `crisis`, `backup-plan`,
+	//   `backup-store`, `backup`, `policy`, `tickets`, `recordings`, `register`, `source`, `route`, `host`,
+	//   `exit`, `machine`, `client` or `technician`.
+	// - For the kinds `tickets`, `recordings` and `register`, `name` is the number of tickets, recordings or
+	//   rows.
+	// - For a `backup`, `id` is the place where it is kept.
+	Ended []endedItemJSON `json:"ended"`
+	// Left lists what stays, in the same format. An item's `note` says why: `controller`, `own` (you work
+	// from it), `admin` (an admin works from it), `shared` (it covers others too), `used` (a plan that goes
+	// on needs the store) or `kept` (backups are not deleted).
+	Left []endedItemJSON `json:"left"`
 	// Recordings is the folder of the saved recordings, and is absent if there were none.
 	Recordings string `json:"recordings,omitempty"`
 }

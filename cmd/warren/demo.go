@@ -129,8 +129,7 @@ func (a *app) askDemo(ctx context.Context, dir, command string) error {
 		return err
 	}
 	if a.json {
-		// JSON of demo status, demo start, demo stop: A node's `state` is its state folder. Only
-		// `demo --tour` prints `tour`.
+		// JSON of demo status, demo start, demo stop.
 		return a.printJSON(s)
 	}
 	return a.demoTable(s)
@@ -244,8 +243,8 @@ func (a *app) tryThis(s demo.Status) {
 // introduceTour prints the console's address, what is not real, and six things to try.
 func (a *app) introduceTour(s demo.Status) {
 	if a.json {
-		// JSON of demo --tour: The command prints this once the tour is ready. `console` is the console's
-		// one-time address, and `no_backup` says why the tour has no backup, or is empty.
+		// JSON of demo --tour: The command prints this once the tour is ready. `tour.console` is the
+		// console's one-time address, and `tour.no_backup` says why the tour has no backup, or is empty.
 		_ = a.printJSON(s)
 		return
 	}

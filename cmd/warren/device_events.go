@@ -12,7 +12,7 @@ import (
 const grepHelp = "list the events that hold each of these `WORDS`"
 
 type deviceEventJSON struct {
-	// Device is there in the list of `devices`, and not in that of `device`.
+	// Device is there with `devices --events` and `devices --grep`. The command `device` leaves it out.
 	Device  string `json:"device,omitempty"`
 	Time    string `json:"time"`
 	Kind    string `json:"kind"`

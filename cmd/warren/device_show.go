@@ -74,7 +74,8 @@ broker or a cloud account shows the state and the events of that source.`,
 				return err
 			case a.json:
 				d.component = componentOf(ctx, c, d)
-				// JSON of device: Here `inventory` also has the fields of the types `map` and `objects`.
+				// JSON of device: Here `inventory` also has the fields that `devices --fields` lists with the
+				// type `map` or `objects`.
 				return a.printJSON(d.json())
 			case len(wanted) == 0:
 				d.alerts = firingAlerts(ctx, c, d.GetHit())

@@ -36,7 +36,8 @@ type deviceJSON struct {
 	// Final means that the membership ends at `expires` and cannot be renewed: the machine was let in for a
 	// time, or a manager has removed it.
 	Final bool `json:"final,omitempty"`
-	// Unconfirmed means that the machine is [unconfirmed](members.md#links-of-over-seven-days).
+	// Unconfirmed marks a machine that is [restricted](members.md#links-of-over-seven-days) until an
+	// approval confirms it.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Removed means that a manager has removed the machine.
 	Removed bool `json:"removed,omitempty"`

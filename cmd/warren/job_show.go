@@ -218,8 +218,8 @@ func (a *app) printJob(r *jobv1.GetJobResponse, history bool) error {
 	j := r.GetJob()
 	a.warnIf(r.GetWarning())
 	if a.json {
-		// JSON of job show: Failures come first in `results`. With a device, it has the runs
-		// on that machine, newest first.
+		// JSON of job show: Failures come first in `results`. If you name a device, `results` has the runs on
+		// that machine, newest first.
 		return a.printJSON(jobResultsOf(r))
 	}
 	state := jobStateWord(j.GetState())
@@ -411,8 +411,8 @@ that machine as the job's user.`,
 			results := r.GetResults()
 			a.warnIf(r.GetWarning())
 			if a.json {
-				// JSON of job logs: Failures come first in `results`. With a device, it has the runs
-				// on that machine, newest first.
+				// JSON of job logs: Failures come first in `results`. If you name a device, `results` has the
+				// runs on that machine, newest first.
 				return a.printJSON(jobResultsOf(r))
 			}
 			if !slices.ContainsFunc(results, func(one *jobv1.Result) bool { return one.GetStdoutSize()+one.GetStderrSize() > 0 }) {

@@ -132,8 +132,8 @@ func (a *app) listPending(ctx context.Context, c *client.Local, args []string, f
 	a.warnOfQueries(args...)
 	switch {
 	case a.json:
-		// JSON of patches: It is also the output of `patches vulnerabilities`, `patches feeds` and `patches
-		// accept` where that word selects a device or a saved search.
+		// JSON of patches: If a device or a saved search is named `vulnerabilities`, `feeds` or `accept`,
+		// then `patches` with that word prints this too, and not what the subcommand does.
 		return a.printJSON(patchesOf(r))
 	case len(r.GetMachines()) == 0:
 	case by == "machine":

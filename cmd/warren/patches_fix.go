@@ -140,9 +140,9 @@ func (a *app) explainNoFix(plan *jobv1.FixPlan, filter *fleetv1.VulnerabilityFil
 	case plan.GetCveUnlisted():
 		return fault.New(fault.NotFound, "the feeds of these machines do not mention %.40s", filter.GetCve()).Try("check the ID, and warren patches feeds")
 	case a.json:
-		// JSON of patches apply --cve, patches apply --exploited: This list is printed only where nothing is
-		// open, and is always empty. Otherwise the usual output of `patches apply` is printed once for each
-		// job.
+		// JSON of patches apply --cve, patches apply --exploited: This is an empty list, and is printed only
+		// where nothing is open. Otherwise the usual output of `patches apply` is printed once for each job:
+		// one for Linux machines, and one for Windows machines.
 		return a.printJSON([]any{})
 	}
 	a.say("Nothing is open on these machines, so no job was started.")

@@ -59,9 +59,9 @@ func newQuery(a *app) *cobra.Command {
 			}
 			if a.json {
 				// JSON of query: It is the `data` of Prometheus' HTTP API, with all labels, such as
-				// `{"resultType": "vector", "result": [{"metric": {"device": "web-1"}, "value": [1795766400,
-				// "1"]}]}`. For a period, `resultType` is `matrix` and each series has `values`. No match is
-				// not an error.
+				// `{"resultType": "vector", "result": [{"metric": {"__name__": "warren_up", "device": "web-1",
+				// "node": "…"}, "value": [1795766400, "1"]}]}`. For a period, `resultType` is `matrix` and each
+				// series has `values`. No match is not an error.
 				return a.printJSON(data)
 			}
 			return a.printQuery(data, args[0])

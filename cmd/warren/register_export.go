@@ -22,6 +22,7 @@ type exportJSON struct {
 	Rows   uint32 `json:"rows"`
 	File   string `json:"file"`
 	// Content has the CSV if no file was named. With `--json`, a workbook needs a file.
+	// [Exported tables](cli.md#exported-tables) describes both formats.
 	Content string `json:"content"`
 }
 

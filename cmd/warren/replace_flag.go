@@ -31,14 +31,9 @@ func (a *app) previewReplacement(ctx context.Context, c *client.Local, spec *job
 	case r.GetReplaces() && !a.json:
 		a.say("This replaces job %s.", id)
 	case r.GetUnchanged() && a.json:
-		// JSON of job create --replace, run --replace, service start --replace, service stop --replace, service
-		// restart --replace, service enable --replace, service disable --replace, process kill --replace,
-		// reboot --replace, shutdown --replace, software install --replace, software remove --replace, patches
-		// apply --replace, patches undo --replace, posture fix --replace, posture accept --replace, posture
-		// scan --replace, sensors set --replace, sensors forget --replace, vms resize --replace, vms
-		// tag --replace, sensors update --replace, update --replace: This is printed if the job
-		// [exists as it should be](automation.md#setup-that-can-be-repeated). Otherwise the command prints what it
-		// does without `--replace`.
+		// JSON of job create --replace: This is printed if the job
+		// [exists as it should be](automation.md#setup-that-can-be-repeated). Otherwise the command prints
+		// what it does without `--replace`.
 		return true, a.printJSON(struct {
 			jobJSON
 			// Unchanged is always true, since nothing was signed.

@@ -53,7 +53,8 @@ type savingJSON struct {
 	// Rows has the IDs of up to 20 rows that the finding is about.
 	Rows     []string `json:"rows"`
 	Evidence string   `json:"evidence"`
-	// Figures has the known numbers of the evidence, with shares from 0 to 1.
+	// Figures has the known numbers of the evidence, with shares from 0 to 1. For a licence's seats the keys
+	// are `seats`, `used`, `unused`, `over` and `unknown_machines`.
 	Figures map[string]float64 `json:"figures"`
 	// Cost is what the finding [costs a year](reports.md#costs).
 	Cost []*moneyJSON `json:"cost"`

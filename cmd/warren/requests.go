@@ -68,12 +68,7 @@ func (a *app) propose(ctx context.Context, c *client.Local, spec *jobv1.Spec, f 
 	}
 	switch {
 	case a.json:
-		// JSON of job create --propose, run --propose, service start --propose, service stop --propose, service
-		// restart --propose, service enable --propose, service disable --propose, process kill --propose,
-		// reboot --propose, shutdown --propose, software install --propose, software remove --propose, patches
-		// apply --propose, patches undo --propose, posture fix --propose, posture accept --propose, posture
-		// scan --propose, sensors set --propose, sensors forget --propose, vms resize --propose, vms
-		// tag --propose, sensors update --propose, update --propose.
+		// JSON of job create --propose: This is the [proposed job](automation.md#proposed-jobs).
 		return a.printJSON(requestOf(p))
 	case f.dry:
 		a.sayRequest(p)

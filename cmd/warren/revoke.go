@@ -233,7 +233,7 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		}
 	}
 	if a.json {
-		// JSON of revoke, gateway clients remove: This is printed for one machine or technician.
+		// JSON of revoke, gateway clients remove.
 		return a.printJSON(newRevokedJSON(r, dry, leaving))
 	}
 	a.sayRevoked(r, dry)

@@ -14,7 +14,9 @@ type revokedGroupJSON struct {
 	DryRun   bool   `json:"dry_run"`
 	// Outcome is `entered` if the controllers have recorded the revocation, `spreading` if none answered, and
 	// empty with `--dry-run`.
-	Outcome string          `json:"outcome"`
+	Outcome string `json:"outcome"`
+	// Revoked and `left` have items like `ended` and `left` of [customers offboard](#customers-offboard),
+	// which explains `kind` and `note`.
 	Revoked []endedItemJSON `json:"revoked"`
 	Left    []endedItemJSON `json:"left"`
 }
@@ -32,7 +34,8 @@ func (a *app) revokeGroup(ctx context.Context, c *client.Local, selector, reason
 	if err != nil || !a.json {
 		return err
 	}
-	// JSON of revoke: This is printed for `tag:T`, `site:S` and `customer:C`.
+	// JSON of revoke: This second object is printed instead of the first if you name a group: `tag:T`,
+	// `site:S` or `customer:C`.
 	return a.printJSON(revokedGroupJSON{selector, dry, r.GetOutcome(), endedItemsJSON(r.GetItems()), endedItemsJSON(r.GetLeft())})
 }
 

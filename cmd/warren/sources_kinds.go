@@ -83,7 +83,7 @@ func newSourcesKinds(a *app) *cobra.Command {
 				rows = append(rows, []string{k.GetName(), k.GetExample(), k.GetHelp()})
 			}
 			if a.json {
-				// JSON of sources kinds: This is printed if no kind is named.
+				// JSON of sources kinds: This list is printed if you name no kind.
 				return a.printJSON(out)
 			}
 			return a.table([]string{"KIND", "TARGET", "WHAT IT READS"}, rows)
@@ -97,7 +97,7 @@ func (a *app) showKind(name string) error {
 	}
 	k := kindOf(client.SourceKind(name))
 	if a.json {
-		// JSON of sources kinds: This is printed if a kind is named.
+		// JSON of sources kinds: This one object is printed instead if you name a kind.
 		return a.printJSON(k)
 	}
 	fmt.Fprintf(a.out, "%s\n  warren sources add %s NAME %s\n\n", k.Help, k.Name, k.Example)

@@ -26,7 +26,15 @@ type standingJSON struct {
 
 // leavingJSON is what the revocation of a technician adds to revokedJSON.
 type leavingJSON struct {
-	// Standing lists what stops without the technician.
+	// Standing lists what stops without the technician. An item's `kind` is `ticket`, or as in
+	// [customers offboard](#customers-offboard). Its `note` is empty or one of these:
+	// - `wider`: an admin's signature makes it count for all that it matches.
+	// - `secrets`: it cannot be signed anew without its secrets.
+	// - `approval`: it needs a second admin.
+	// - `link`: the technician knows the invite's secret.
+	// - `managed`: it stays after they have left, as an acceptance or a manager's work does.
+	// - `pollers`: no new poller takes it.
+	// - `assigned`: it is a ticket that is assigned to them.
 	Standing []standingJSON `json:"standing,omitempty"`
 	knownSecretsJSON
 }
@@ -196,7 +204,7 @@ func (r *technicianRemoval) finish(who *warrenv1.RevokeResponse, all *customerv1
 		r.sayRevoked(who, r.dry)
 		return nil
 	}
-	// JSON of technicians remove: This is printed for one machine or technician.
+	// JSON of technicians remove.
 	return r.printJSON(newRevokedJSON(who, r.dry, leavingOf(all, r.known)))
 }
 

@@ -68,8 +68,8 @@ func (a *app) serveTicketPage(ctx context.Context, requests deskv1connect.Reques
 	p := page.New(requests, func() { idle.Reset(ticketPageLife) })
 	url := "http://" + listener.Addr().String() + p.Path
 	if a.json {
-		// JSON of tickets ask: This is printed without a title, and `url` is the page on which to ask. With a
-		// title, the command prints the ticket.
+		// JSON of tickets ask: If you give no title, this is printed instead of a ticket, and `url` is the
+		// page on which to ask.
 		err = a.printJSON(map[string]string{"url": url})
 	} else {
 		_, err = fmt.Fprintln(a.out, url)
@@ -107,8 +107,8 @@ func newTicketsMine(a *app) *cobra.Command {
 			case len(args) == 1 && len(all) == 1:
 				return a.printTicket(list.GetTickets()[0])
 			case a.json:
-				// JSON of tickets mine: This list is printed without an ID, and has the full timelines. With an ID,
-				// the command prints that one ticket.
+				// JSON of tickets mine: If you give no ID, this list is printed instead of one ticket. It has
+				// the full timelines.
 				return a.printJSON(all)
 			case len(all) == 0:
 				a.say("You have no tickets on this machine. warren tickets ask opens one.")
