@@ -16,7 +16,7 @@ git ls-files -z | while IFS= read -r -d '' f; do [ ! -e "$f" ] || printf '%s\0' 
 mkdir -p "$there/web/app/node_modules"
 cp -a web/app/node_modules/. "$there/web/app/node_modules/"
 mkdir -p "$there/.bin"
-cp .bin/nfpm "$there/.bin/"
+cp .bin/nfpm "$there/.bin/" # the copy is newer than its sources, so it is not built again
 
 modules=$(go env GOMODCACHE)
 echo "reproduce: building in $there, from nothing"
@@ -24,7 +24,7 @@ echo "reproduce: building in $there, from nothing"
 	cd "$there"
 	umask 077
 	export HOME=$work/home XDG_CACHE_HOME=$work/home/.cache GOCACHE=$work/cache GOMODCACHE=$modules TZ=Asia/Tokyo LANG=C
-	make --no-print-directory -o .bin/nfpm dist >"$work/log" 2>&1 || { tail -n 30 "$work/log" >&2; exit 1; }
+	make --no-print-directory dist >"$work/log" 2>&1 || { tail -n 30 "$work/log" >&2; exit 1; }
 )
 if ! diff -r dist "$there/dist" || ! diff -r dist-device "$there/dist-device" || ! diff -r dist-macos "$there/dist-macos" || ! diff -r dist-container "$there/dist-container" || ! diff -r dist-restic "$there/dist-restic"; then
 	echo "reproduce: two builds of one commit differ" >&2

@@ -34,8 +34,8 @@ MISSING = WARREN_TEST_MISSING="$$(mktemp)"; export WARREN_TEST_MISSING; trap 'rm
 
 test: ## build, and run the unit tests, the main CLI scripts and one browser test; needs no root
 	@$(MAKE) disk
-	@$(MAKE) parts PURPOSES=test
-	@$(MAKE) -j 2 bin/warren .bin/gotestsum
+	@$(MAKE) parts VIDEO=optional PURPOSES=test
+	@$(MAKE) -s -j 2 warren-from-parts .bin/gotestsum
 	@$(MISSING); \
 	$(MAKE) test-units test-scripts test-small-suites; \
 	missing=$$(sort -fu "$$WARREN_TEST_MISSING" | paste -sd , - | sed 's/,/, /g'); \

@@ -29,15 +29,15 @@ bare_make() { MAKEFLAGS='' PATH=$dir/tools make "$@" 2>&1; }
 
 # Without a C compiler and without apt, a build stops before it compiles anything, and says what to install.
 mkdir "$dir/go-only"
-for tool in awk git go id; do ln -s "$(command -v $tool)" "$dir/go-only"; done
+for tool in awk git go; do ln -s "$(command -v $tool)" "$dir/go-only"; done
 without_codecs() { MAKEFLAGS='' VIDEO='' PATH=$dir/tools:$dir/go-only make "$@" 2>&1; }
-if said=$(without_codecs build) || [[ $said != *"no video"*"apt-get install libvpx-dev"* || $said == *compiling* ]]; then
-	fail "make build without the codecs said: $said"
-fi
-said=$(without_codecs check-video VIDEO=optional) || fail "$said"
 for target in build dist; do
+	if said=$(without_codecs $target) || [[ $said != *"no video"*"apt-get install libvpx-dev"* || $said == *compiling* ]]; then
+		fail "make $target without the codecs said: $said"
+	fi
 	[[ $(without_codecs -n $target) == *"scripts/setup.sh codec"* ]] || fail "make $target does not install the codecs' packages"
 done
+said=$(without_codecs check-video VIDEO=optional) || fail "$said"
 
 mkdir -p "$prefix/bin"
 echo "the distribution's" >"$prefix/bin/restic"

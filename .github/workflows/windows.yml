@@ -42,7 +42,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 22
-      - run: sudo env "PATH=$PATH" scripts/setup.sh msi dist
+      - run: sudo env "PATH=$PATH" scripts/setup.sh codec msi dist
       - run: make dist
       - uses: actions/upload-artifact@v4
         with:

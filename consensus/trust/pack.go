@@ -69,16 +69,16 @@ type packable struct {
 	decode  func(t *table, raw string) (value any, ok bool)
 }
 
-func packing[V any](t *tree[V]) packable {
+func asPackable[V any](t *tree[V]) packable {
 	return packable{
 		records: &t.records,
 		encode: func(c *coder, value any) {
 			v := value.(V)
 			codeValue(c, &v)
 		},
-		decode: func(t *table, raw string) (any, bool) {
+		decode: func(packed *table, raw string) (any, bool) {
 			var v V
-			ok := unpackValue(t, raw, &v)
+			ok := unpackValue(packed, raw, &v)
 			return v, ok
 		},
 	}
@@ -88,20 +88,20 @@ func packing[V any](t *tree[V]) packable {
 // large trees grow with the number of machines. The small trees always stay in memory.
 func (l *Log) packedTrees() (large, small []packable) {
 	large = []packable{
-		packing(&l.devices), packing(&l.listing), packing(&l.names), packing(&l.addresses),
-		packing(&l.inviteUses), packing(&l.inviteUseCounts),
-		packing(&l.folded.targets), packing(&l.folded.hashes), packing(&l.folded.order),
-		packing(&l.changes.list), packing(&l.changes.edits), packing(&l.changes.names), packing(&l.changes.clientKeys),
+		asPackable(&l.devices), asPackable(&l.listing), asPackable(&l.names), asPackable(&l.addresses),
+		asPackable(&l.inviteUses), asPackable(&l.inviteUseCounts),
+		asPackable(&l.folded.targets), asPackable(&l.folded.hashes), asPackable(&l.folded.order),
+		asPackable(&l.changes.list), asPackable(&l.changes.edits), asPackable(&l.changes.names), asPackable(&l.changes.clientKeys),
 	}
 	small = []packable{
-		packing(&l.technicians), packing(&l.technicianNames), packing(&l.technicianNodes),
-		packing(&l.controllers), packing(&l.gateways),
-		packing(&l.sites.byLabel), packing(&l.sites.names), packing(&l.sites.lans.tree),
-		packing(&l.sites.virtual.tree), packing(&l.sites.removed), packing(&l.sites.retired.tree),
+		asPackable(&l.technicians), asPackable(&l.technicianNames), asPackable(&l.technicianNodes),
+		asPackable(&l.controllers), asPackable(&l.gateways),
+		asPackable(&l.sites.byLabel), asPackable(&l.sites.names), asPackable(&l.sites.lans.tree),
+		asPackable(&l.sites.virtual.tree), asPackable(&l.sites.removed), asPackable(&l.sites.retired.tree),
 	}
 	// Only a service provider's log has these trees. The stored files of other logs lack them.
 	if l.providerRecords {
-		small = append(small, packing(&l.mandates), packing(&l.vouchedChanges), packing(&l.changes.byMandate))
+		small = append(small, asPackable(&l.mandates), asPackable(&l.vouchedChanges), asPackable(&l.changes.byMandate))
 	}
 	return large, small
 }
@@ -181,7 +181,7 @@ func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error
 		codeNumbers(&index, &count)
 		codeList(&index, &blocks)
 	}
-	add(packing(&l.entries), entries, from)
+	add(asPackable(&l.entries), entries, from)
 	tables := &tableWriter{file: f.Tables, blockSize: recordBlockSize}
 	for _, t := range slices.Concat(l.packedTrees()) {
 		add(t, tables, nil)
@@ -254,7 +254,7 @@ func openTables(f Files, index []byte, verifyBlocks bool) (*Log, error) {
 	}
 
 	const entriesResident = false
-	open(packing(&l.entries), f.Entries, entriesResident)
+	open(asPackable(&l.entries), f.Entries, entriesResident)
 	large, small := l.packedTrees()
 	for i, t := range slices.Concat(large, small) {
 		open(t, f.Tables, f.Resident || i >= len(large))

@@ -215,7 +215,7 @@ func (l logAt) renameDevice(d Device, before, after string) error {
 
 // hasDeviceNamed reports whether a member other than except has the name, or joined under it.
 func (l logAt) hasDeviceNamed(name string, except identity.NodeID) bool {
-	holders := slices.Collect(valuesUnder(l.listing, []byte(name + "\x00")))
+	holders := slices.Collect(valuesUnder(l.listing, []byte(name+"\x00")))
 	if holder, ok := l.changes.names.get([]byte(name)); ok {
 		holders = append(holders, holder)
 	}

@@ -129,7 +129,7 @@ func (l *Log) Site(nameOrLabel string) (Site, bool) {
 // gateways whose records have expired. The empty label has no gateways.
 func (l *Log) Gateways(label string) []Device {
 	var out []Device
-	for id := range valuesUnder(l.gateways, []byte(label + "\x00")) {
+	for id := range valuesUnder(l.gateways, []byte(label+"\x00")) {
 		if d, _ := l.Device(id); !d.Revoked && d.Site != "" { // a gateway that is hidden from the viewer has no site
 			out = append(out, d)
 		}

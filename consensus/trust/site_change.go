@@ -87,7 +87,7 @@ func (w *siteWriter) renameSite(m *warrenv1.SiteChange) error {
 	// The memory of the site's removed routes moves to the new label.
 	from := w.site.Label
 	to := SiteLabel(m.GetRename())
-	for r := range valuesUnder(w.sites.removed, []byte(from + "\x00")) {
+	for r := range valuesUnder(w.sites.removed, []byte(from+"\x00")) {
 		w.sites.removed = w.sites.removed.without(removedKey(from, r.Prefix)).with(removedKey(to, r.Prefix), r)
 	}
 

@@ -98,6 +98,7 @@ func (t untypedTree) longestPrefix(key []byte) any {
 	return got
 }
 
+// put sets a key's record. The caller counts it if the key is new.
 func (t *untypedTree) put(key []byte, v any) {
 	if t.root == nil {
 		t.root = iradix.New()

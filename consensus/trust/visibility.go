@@ -58,7 +58,7 @@ func (l *Log) hidesSite(s Site) bool {
 		if code, _, ok := strings.Cut(s.Name, "/"); ok {
 			return !l.visible.Customer(code)
 		}
-		for id := range valuesUnder(l.gateways, []byte(s.Label + "\x00")) {
+		for id := range valuesUnder(l.gateways, []byte(s.Label+"\x00")) {
 			d, _ := l.unfiltered.Device(id)
 			gateways = append(gateways, d)
 		}

@@ -11,7 +11,7 @@ import (
 
 const introduction = "# JSON output\n\n" +
 	"What each command prints with `--json`, generated from the source. [The command line](cli.md) has the conventions, errors and exit codes.\n\n" +
-	"A key with a question mark is left out where it is empty, zero, false or does not apply. `KEY` stands for keys that come from the data.\n"
+	"A key with a question mark may be missing, as a rule where it is empty, zero or false. `KEY` stands for keys that come from the data.\n"
 
 // width is the length from which a line of a shape is broken.
 const width = 90
@@ -58,27 +58,36 @@ func writeEntries(commandsPage string, outputs []output) (map[string][]string, e
 				problems = append(problems, fmt.Errorf("%s: there is no command %q", o.position, command))
 			}
 
-			entry := "`warren " + invocation + " --json`"
-			switch first := shownAs[text]; first {
-			case "":
-				shownAs[text] = invocation
-				entry += " prints:\n\n" + text + asParagraph(o.remark)
-			case invocation:
-				entry = strings.TrimPrefix(asParagraph(o.remark), "\n")
-			default:
-				link := fmt.Sprintf(" prints the same keys as [%s](#%s). ", first, strings.ReplaceAll(commandOf(first), " ", "-"))
-				entry = strings.TrimSpace(entry+link+o.remark) + "\n"
+			entry := writeEntry(invocation, o.remark, text, shownAs)
+			if entry == "" || slices.Contains(entries[command], entry) {
+				continue
 			}
-			switch {
-			case entry == "" || slices.Contains(entries[command], entry):
-			case invocation == command && o.remark == "": // the usual output comes first
-				entries[command] = slices.Insert(entries[command], 0, entry)
-			default:
-				entries[command] = append(entries[command], entry)
+
+			at := len(entries[command])
+			if isUsualOutput := invocation == command && o.remark == ""; isUsualOutput {
+				at = 0
 			}
+			entries[command] = slices.Insert(entries[command], at, entry)
 		}
 	}
 	return entries, errors.Join(problems...)
+}
+
+// writeEntry returns what the page says of one invocation. shownAs maps the text of each shape that
+// is written out already to its invocation, and writeEntry adds to it.
+func writeEntry(invocation, remark, text string, shownAs map[string]string) string {
+	sentence := func(what string) string {
+		return strings.TrimSpace("`warren "+invocation+" --json` prints "+what+". "+remark) + "\n"
+	}
+	first, isShown := shownAs[text]
+	if !isShown {
+		shownAs[text] = invocation
+		return sentence("the following") + "\n" + text
+	}
+	if first == invocation { // a second statement of the same command can only add its remark
+		return strings.TrimPrefix(asParagraph(remark), "\n")
+	}
+	return sentence(fmt.Sprintf("the same keys as [%s](#%s)", first, strings.ReplaceAll(commandOf(first), " ", "-")))
 }
 
 func commandOf(invocation string) string {

@@ -75,7 +75,7 @@ func (r shapeReader) ofType(t types.Type) shape {
 		return target
 	}
 	switch {
-	case hasMethod(t, "MarshalText"):
+	case hasMethod(t, "MarshalText"): // first, since time.Time has both methods
 		return shape{scalar: "string"}
 	case hasMethod(t, "MarshalJSON"):
 		return shape{scalar: "any"}
