@@ -11,7 +11,7 @@ import (
 
 const introduction = "# JSON output\n\n" +
 	"What each command prints with `--json`, generated from the source. [The command line](cli.md) has the conventions, errors and exit codes.\n\n" +
-	"A key with a question mark may be missing, as a rule where it is empty, zero or false. `KEY` stands for keys that come from the data.\n"
+	"A key with a question mark may be missing, as a rule where it is empty, zero or false. `*` stands for keys that come from the data.\n"
 
 // width is the length from which a line of a shape is broken.
 const width = 90
@@ -127,7 +127,7 @@ func formatKeys(keys []key, indent string) string {
 	for _, k := range keys {
 		name := strconv.Quote(k.name)
 		if k.name == "" {
-			name = "KEY"
+			name = "*"
 		}
 		if k.optional {
 			name += "?"
@@ -152,7 +152,7 @@ func (s shape) listMeanings(path string, explained map[string]bool) string {
 	}
 	list := ""
 	for _, k := range s.keys {
-		keyPath := path + cmp.Or(k.name, "KEY")
+		keyPath := path + cmp.Or(k.name, "*")
 		if k.meaning != "" && !explained[k.name+k.meaning] {
 			explained[k.name+k.meaning] = true
 			list += "- `" + keyPath + "`" + strings.ReplaceAll(k.meaning, "\n", "\n  ") + "\n"
