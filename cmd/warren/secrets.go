@@ -260,7 +260,7 @@ func (a *app) revealing(cmd *cobra.Command, key string, ask func(context.Context
 		a.sayFreshness(r.GetFreshness())
 		a.warnOfLostVersions(r.GetFreshness().GetUnheard(), r.GetLostAs())
 		if a.json {
-			// JSON of secrets open, secrets share: `KEY` is `password` for `secrets open`, and `share` for
+			// JSON of secrets open, secrets share: The key `*` is `password` for `secrets open`, and `share` for
 			// `secrets share`.
 			return a.printJSON(map[string]string{"name": args[0], key: r.GetText()})
 		}
