@@ -48,7 +48,7 @@ test-small-suites:
 	@$(MAKE) -j 2 --output-sync test-browser test-telemetry test-poller
 
 test-packages:
-	@scripts/setup.sh codec test
+	@scripts/setup.sh codec test ci
 
 # In their short form, only these packages run the binary.
 WHOLE_PRODUCT := warren/test/(cli|system)
