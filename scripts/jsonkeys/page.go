@@ -11,7 +11,7 @@ import (
 
 const introduction = "# JSON output\n\n" +
 	"What each command prints with `--json`, generated from the source. [The command line](cli.md) has the conventions, errors and exit codes.\n\n" +
-	"A key with a question mark may be missing, as a rule where it is empty, zero or false. `*` stands for keys that come from the data.\n"
+	"The command lines leave out arguments and the values of flags. A key with a question mark may be missing, as a rule where it is empty, zero or false. `*` stands for keys that come from the data.\n"
 
 // width is the length from which a line of a shape is broken.
 const width = 90
