@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -44,6 +45,9 @@ func (r *reader) fail(at Place, format string, args ...any) {
 
 func (r *reader) placeOf(v *hujson.Value) Place { return r.places.placeAt(v.StartOffset) }
 
+// commentPastCR matches a line comment that takes in the next line, because only LF ends it.
+var commentPastCR = regexp.MustCompile(`//[^\n]*\r[^\r\n]`)
+
 func (r *reader) parseSyntax(text []byte) (*hujson.Value, bool) {
 	if len(text) > MaxText {
 		r.fail(Place{1, 1}, "the policy has %d bytes; at most %d are read", len(text), MaxText)
@@ -64,6 +68,10 @@ func (r *reader) parseSyntax(text []byte) (*hujson.Value, bool) {
 
 	v, err := hujson.Parse(text)
 	if err != nil {
+		if at := commentPastCR.FindIndex(text); at != nil && errors.Is(err, io.ErrUnexpectedEOF) {
+			r.fail(r.places.placeAt(at[0]), "a CR alone does not end this comment; save the file with LF or CRLF line ends")
+			return nil, false
+		}
 		r.fail(r.syntaxPlace(err), "%s", syntaxMessage(err))
 		return nil, false
 	}
@@ -117,7 +125,7 @@ func unexpectedEndMessage(message string) string {
 	case strings.HasPrefix(message, "parsing string"):
 		return `the text ends within a string: a closing " is missing`
 	case strings.HasPrefix(message, "parsing comment"):
-		return "the text ends within a comment: a closing */ is missing"
+		return "the text ends within a comment: a closing */ or a last line end is missing"
 	}
 	return "the text ends too early: a closing } or ] is missing"
 }

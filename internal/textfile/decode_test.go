@@ -45,7 +45,7 @@ func TestOtherFilesAreRefusedWithTheirLine(t *testing.T) {
 		}
 	}
 	if got := DecodeLenient([]byte("K\xf6ln\x00")); string(got) != "K\xf6ln\x00" {
-		t.Errorf("ByMark changes a file without a mark to %q", got)
+		t.Errorf("DecodeLenient changes a file without a mark to %q", got)
 	}
 }
 
