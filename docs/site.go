@@ -62,13 +62,6 @@ func pages() []string {
 	return out
 }
 
-// moved returns the address of what used to be a page of its own at path.
-func moved(path string) (string, bool) {
-	topic, ok := strings.CutPrefix(path, Root+"benchmarks-")
-	topics := []string{"sessions", "desktop", "fleet", "gateways", "jobs"}
-	return Root + "benchmarks#beside-other-programs", ok && slices.Contains(topics, topic)
-}
-
 const policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 type link struct{ Path, Title string }
@@ -99,10 +92,6 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		h.Set("Allow", "GET, HEAD")
 		http.Error(w, "the manual is there to be read", http.StatusMethodNotAllowed)
-		return
-	}
-	if to, ok := moved(r.URL.EscapedPath()); ok {
-		http.Redirect(w, r, to, http.StatusFound)
 		return
 	}
 	s.once.Do(func() { s.body = render() })

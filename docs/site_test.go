@@ -144,20 +144,6 @@ func TestNavigationFollowsTheIndex(t *testing.T) {
 	}
 }
 
-// TestEarlierAddressesWork: a bookmark of a page that has become a section leads
-// to that section.
-func TestEarlierAddressesWork(t *testing.T) {
-	t.Parallel()
-	all := render()
-	for _, name := range []string{"sessions", "desktop", "fleet", "gateways", "jobs"} {
-		w, _ := ask(t, http.MethodGet, "/docs/benchmarks-"+name)
-		path, section, _ := strings.Cut(w.Header().Get("Location"), "#")
-		if w.Code != http.StatusFound || !strings.Contains(string(all[path]), `<h2 id="`+section+`"`) {
-			t.Errorf("benchmarks-%s: %d to %q", name, w.Code, w.Header().Get("Location"))
-		}
-	}
-}
-
 func TestPagesAreMarkdown(t *testing.T) {
 	t.Parallel()
 	for path, words := range map[string][]string{
