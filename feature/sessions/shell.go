@@ -192,7 +192,7 @@ func (b *shellBridge) acknowledgeOutput(ctx context.Context, total uint64) error
 // run copies until the remote command has exited, the local program is gone, or the session ends
 // for another reason.
 func (b *shellBridge) run(ctx context.Context, end context.CancelCauseFunc) error {
-	stdin := make(chan *warrenv1.ShellInput, maxQueuedInput)
+	stdin := make(chan []byte, maxQueuedInput)
 	for _, task := range []func() error{
 		func() error { return b.readProgram(ctx, stdin) },
 		func() error { return b.writeInput(ctx, stdin) },
@@ -234,7 +234,7 @@ var (
 
 // readProgram dispatches the program's messages. It queues input on stdin and never waits for the
 // remote process, because acknowledgements that follow the input must still get through.
-func (b *shellBridge) readProgram(ctx context.Context, stdin chan<- *warrenv1.ShellInput) error {
+func (b *shellBridge) readProgram(ctx context.Context, stdin chan<- []byte) error {
 	for {
 		in, err := b.program.Receive()
 		if err != nil {
@@ -242,16 +242,14 @@ func (b *shellBridge) readProgram(ctx context.Context, stdin chan<- *warrenv1.Sh
 		}
 
 		switch i := in.GetInput().(type) {
-		case *warrenv1.ShellInput_Stdin, *warrenv1.ShellInput_StdinEnd:
+		case *warrenv1.ShellInput_Stdin:
 			select {
-			case stdin <- in:
+			case stdin <- i.Stdin:
 			default:
 				return errTooFast
 			}
 		case *warrenv1.ShellInput_Window:
 			err = b.link.Resize(ctx, int(i.Window.GetColumns()), int(i.Window.GetRows()))
-		case *warrenv1.ShellInput_Signal:
-			err = b.link.Signal(ctx, i.Signal)
 		case *warrenv1.ShellInput_HangUp:
 			b.hungUp.Store(true)
 			// Without a held terminal, ending the session is enough to hang up.
@@ -270,20 +268,15 @@ func (b *shellBridge) readProgram(ctx context.Context, stdin chan<- *warrenv1.Sh
 
 // writeInput sends queued input to the device as fast as the remote process reads it, and
 // acknowledges the input to the program.
-func (b *shellBridge) writeInput(ctx context.Context, stdin <-chan *warrenv1.ShellInput) error {
+func (b *shellBridge) writeInput(ctx context.Context, stdin <-chan []byte) error {
 	var bytesWritten uint64
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case in := <-stdin:
-			var err error
-			if in.GetStdinEnd() {
-				err = b.link.CloseStdin(ctx)
-			} else {
-				err = b.link.Write(ctx, in.GetStdin())
-				bytesWritten += uint64(len(in.GetStdin()))
-			}
+		case input := <-stdin:
+			err := b.link.Write(ctx, input)
+			bytesWritten += uint64(len(input))
 			if errors.Is(err, io.ErrClosedPipe) || ctx.Err() != nil {
 				return nil // the process has ended, and run will report its exit
 			}

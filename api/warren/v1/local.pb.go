@@ -3844,9 +3844,7 @@ type ShellInput struct {
 	//
 	//	*ShellInput_Open
 	//	*ShellInput_Stdin
-	//	*ShellInput_StdinEnd
 	//	*ShellInput_Window
-	//	*ShellInput_Signal
 	//	*ShellInput_Acked
 	//	*ShellInput_HangUp
 	Input         isShellInput_Input `protobuf_oneof:"input"`
@@ -3909,15 +3907,6 @@ func (x *ShellInput) GetStdin() []byte {
 	return nil
 }
 
-func (x *ShellInput) GetStdinEnd() bool {
-	if x != nil {
-		if x, ok := x.Input.(*ShellInput_StdinEnd); ok {
-			return x.StdinEnd
-		}
-	}
-	return false
-}
-
 func (x *ShellInput) GetWindow() *WindowSize {
 	if x != nil {
 		if x, ok := x.Input.(*ShellInput_Window); ok {
@@ -3925,15 +3914,6 @@ func (x *ShellInput) GetWindow() *WindowSize {
 		}
 	}
 	return nil
-}
-
-func (x *ShellInput) GetSignal() string {
-	if x != nil {
-		if x, ok := x.Input.(*ShellInput_Signal); ok {
-			return x.Signal
-		}
-	}
-	return ""
 }
 
 func (x *ShellInput) GetAcked() uint64 {
@@ -3966,17 +3946,8 @@ type ShellInput_Stdin struct {
 	Stdin []byte `protobuf:"bytes,2,opt,name=stdin,proto3,oneof"`
 }
 
-type ShellInput_StdinEnd struct {
-	StdinEnd bool `protobuf:"varint,3,opt,name=stdin_end,json=stdinEnd,proto3,oneof"`
-}
-
 type ShellInput_Window struct {
 	Window *WindowSize `protobuf:"bytes,4,opt,name=window,proto3,oneof"`
-}
-
-type ShellInput_Signal struct {
-	// POSIX name without SIG: "INT", "TERM", ...
-	Signal string `protobuf:"bytes,5,opt,name=signal,proto3,oneof"`
 }
 
 type ShellInput_Acked struct {
@@ -3993,11 +3964,7 @@ func (*ShellInput_Open) isShellInput_Input() {}
 
 func (*ShellInput_Stdin) isShellInput_Input() {}
 
-func (*ShellInput_StdinEnd) isShellInput_Input() {}
-
 func (*ShellInput_Window) isShellInput_Input() {}
-
-func (*ShellInput_Signal) isShellInput_Input() {}
 
 func (*ShellInput_Acked) isShellInput_Input() {}
 
@@ -5124,17 +5091,15 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x12\n" +
 	"\x04held\x18\x03 \x01(\bR\x04held\x12\x14\n" +
 	"\x05notes\x18\x04 \x03(\tR\x05notes\x12\x16\n" +
-	"\x06policy\x18\x05 \x01(\fR\x06policy\"\xf6\x01\n" +
+	"\x06policy\x18\x05 \x01(\fR\x06policy\"\xdc\x01\n" +
 	"\n" +
 	"ShellInput\x12*\n" +
 	"\x04open\x18\x01 \x01(\v2\x14.warren.v1.ShellOpenH\x00R\x04open\x12\x16\n" +
-	"\x05stdin\x18\x02 \x01(\fH\x00R\x05stdin\x12\x1d\n" +
-	"\tstdin_end\x18\x03 \x01(\bH\x00R\bstdinEnd\x12/\n" +
-	"\x06window\x18\x04 \x01(\v2\x15.warren.v1.WindowSizeH\x00R\x06window\x12\x18\n" +
-	"\x06signal\x18\x05 \x01(\tH\x00R\x06signal\x12\x16\n" +
+	"\x05stdin\x18\x02 \x01(\fH\x00R\x05stdin\x12/\n" +
+	"\x06window\x18\x04 \x01(\v2\x15.warren.v1.WindowSizeH\x00R\x06window\x12\x16\n" +
 	"\x05acked\x18\x06 \x01(\x04H\x00R\x05acked\x12\x19\n" +
 	"\ahang_up\x18\a \x01(\bH\x00R\x06hangUpB\a\n" +
-	"\x05input\"\xf1\x03\n" +
+	"\x05inputJ\x04\b\x03\x10\x04J\x04\b\x05\x10\x06R\tstdin_endR\x06signal\"\xf1\x03\n" +
 	"\tShellOpen\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -5414,9 +5379,7 @@ func file_warren_v1_local_proto_init() {
 	file_warren_v1_local_proto_msgTypes[51].OneofWrappers = []any{
 		(*ShellInput_Open)(nil),
 		(*ShellInput_Stdin)(nil),
-		(*ShellInput_StdinEnd)(nil),
 		(*ShellInput_Window)(nil),
-		(*ShellInput_Signal)(nil),
 		(*ShellInput_Acked)(nil),
 		(*ShellInput_HangUp)(nil),
 	}

@@ -929,7 +929,7 @@ var (
 
 // SessionServiceClient is a client for the warren.v1.SessionService service.
 type SessionServiceClient interface {
-	// Shell carries a terminal or a command between a local program and a
+	// Shell carries a terminal between a local program and a
 	// device. The first request opens, later ones feed.
 	Shell(context.Context) (SessionServiceShellClientStream, error)
 	// List gives the live sessions that this node opened or serves.
@@ -982,7 +982,7 @@ func (s SessionServiceShellClientStream) Close() error {
 
 // SessionServiceHandler is an implementation of the warren.v1.SessionService service.
 type SessionServiceHandler interface {
-	// Shell carries a terminal or a command between a local program and a
+	// Shell carries a terminal between a local program and a
 	// device. The first request opens, later ones feed.
 	Shell(context.Context, SessionServiceShellServerStream) error
 	// List gives the live sessions that this node opened or serves.
