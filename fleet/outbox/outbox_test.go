@@ -364,58 +364,46 @@ func TestLanesDoNotWaitForEachOther(t *testing.T) {
 }
 
 func TestBacksOffAndComesBack(t *testing.T) {
-	for code, most := range map[connect.Code]int{connect.CodeUnimplemented: 41, connect.CodeUnavailable: 170} {
-		onMachine(t, func(t *testing.T, m *machine) {
-			until := time.Now().Add(time.Hour)
-			refused := 0
-			all := numbered(65, 1)
-			c := &fakeController{before: func(context.Context, *fleetv1.Batch) error {
-				if time.Now().After(until) {
-					return nil
-				}
-				refused++
-				return connect.NewError(code, "")
-			}}
-			cut := m.connect(c)
-			m.put(all...)
-			cut()
-			c.want(t, all...)
-			if refused > most {
-				t.Errorf("%v: %d calls in an hour", code, refused)
+	onMachine(t, func(t *testing.T, m *machine) {
+		until := time.Now().Add(time.Hour)
+		refused := 0
+		all := numbered(65, 1)
+		c := &fakeController{before: func(context.Context, *fleetv1.Batch) error {
+			if time.Now().After(until) {
+				return nil
 			}
-		})
-	}
+			refused++
+			return connect.NewError(connect.CodeUnavailable, "")
+		}}
+		cut := m.connect(c)
+		m.put(all...)
+		cut()
+		c.want(t, all...)
+		if refused > 170 {
+			t.Errorf("%d calls in an hour", refused)
+		}
+	})
 }
 
 func TestResultsCostAnIdleMachineLittle(t *testing.T) {
-	for older, most := range map[bool]int{false: 8, true: 36} {
-		onMachine(t, func(t *testing.T, m *machine) {
-			var calls atomic.Int32
-			c := &fakeController{before: func(_ context.Context, b *fleetv1.Batch) error {
-				if b.GetLane() != string(fleet.Results) {
-					return nil
-				}
+	onMachine(t, func(t *testing.T, m *machine) {
+		var calls atomic.Int32
+		c := &fakeController{before: func(_ context.Context, b *fleetv1.Batch) error {
+			if b.GetLane() == string(fleet.Results) {
 				calls.Add(1)
-				if older {
-					return connect.NewError(connect.CodeUnimplemented, "")
-				}
-				return nil
-			}}
-			cut := m.connect(c)
-			must(t, m.Put(fleet.Results, []byte("result")))
-			time.Sleep(24 * time.Hour)
-			m.put("sample")
-			cut()
-			if older {
-				c.want(t, "sample")
-			} else {
-				c.want(t, "result", "sample")
 			}
-			if n := int(calls.Load()); n > most {
-				t.Errorf("older controller %v: %d calls in a day", older, n)
-			}
-		})
-	}
+			return nil
+		}}
+		cut := m.connect(c)
+		must(t, m.Put(fleet.Results, []byte("result")))
+		time.Sleep(24 * time.Hour)
+		m.put("sample")
+		cut()
+		c.want(t, "result", "sample")
+		if n := calls.Load(); n > 8 {
+			t.Errorf("%d calls in a day", n)
+		}
+	})
 }
 
 func TestFullLaneDropsTheOldest(t *testing.T) {

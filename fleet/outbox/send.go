@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -58,7 +57,6 @@ func (o *Outbox) Recheck() {
 func (l *lane) runSender(ctx context.Context, controller fleetv1connect.DeliveryServiceClient) {
 	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
 	idleWait := cmp.Or(l.idleRecheck, recheckInterval)
-	unknownLaneWait := recheckInterval
 	s := &sender{lane: l, controller: controller}
 
 	for ctx.Err() == nil {
@@ -70,10 +68,6 @@ func (l *lane) runSender(ctx context.Context, controller fleetv1connect.Delivery
 
 		started := time.Now()
 		switch more, err := s.sendNext(ctx); {
-		case connect.CodeOf(err) == connect.CodeUnimplemented:
-			// The controller does not know this lane until it is upgraded.
-			pauseWithJitter(ctx, unknownLaneWait, nil)
-			unknownLaneWait = min(2*unknownLaneWait, idleWait, time.Hour)
 		case err != nil:
 			l.log.Debug("delivery failed", "error", err)
 			backoff.Wait(ctx)

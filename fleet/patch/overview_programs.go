@@ -20,7 +20,7 @@ func countPrograms(inv *fleetv1.Inventory, now time.Time) *fleetv1.OutdatedProgr
 	}
 	reported := inv.GetPrograms()
 	if reported == nil {
-		return &fleetv1.OutdatedPrograms{Unknown: "not reported yet; if that lasts, upgrade warren on the machine and on the controllers"}
+		return &fleetv1.OutdatedPrograms{Unknown: "not reported yet; see whether the machine is online"}
 	}
 
 	out := &fleetv1.OutdatedPrograms{Outdated: reported.GetOutdated(), Pinned: reported.GetPinned(), Time: reported.GetTime(), Unknown: reported.GetUnknown()}

@@ -27,7 +27,7 @@ func TestOverviewListsProgramsApartFromUpdates(t *testing.T) {
 		"b":         {Time: fresh, Outdated: 1, Programs: []*fleetv1.OutdatedProgram{git("2", false)}, Unknown: "choco has failed"},
 		"c":         {Time: fresh, Pinned: 1, Programs: []*fleetv1.OutdatedProgram{git("1", true)}},
 		"linux":     nil,
-		"old agent": nil,
+		"no report": nil,
 		"old check": {Time: now.AddDate(0, 0, -8).UnixMilli()},
 	}
 	inventoryOf := func(name string) *fleetv1.Inventory {
@@ -57,7 +57,7 @@ func TestOverviewListsProgramsApartFromUpdates(t *testing.T) {
 		t.Fatalf("error %v, updates %v, -want +got:\n%s", err, got.GetUpdates(), diff)
 	}
 
-	reasons := map[string]string{"b": "choco has failed", "old agent": "upgrade warren", "old check": "a week old"}
+	reasons := map[string]string{"b": "choco has failed", "no report": "not reported yet", "old check": "a week old"}
 	for _, m := range got.GetMachines() {
 		name := m.GetRecord().GetName()
 		unknown := m.GetPrograms().GetUnknown()

@@ -99,9 +99,6 @@ func (a *attempt) runWork(ctx context.Context) *jobv1.Result {
 		if err == nil {
 			a.output.close()
 			a.process = p
-			// Older nodes on Windows set the deadline by a clock that also counted sleep since the
-			// boot.
-			recorded.Deadline = min(recorded.GetDeadline(), (a.awakeTime() + a.job.Timeout()).Milliseconds())
 			a.publishOutput(openSpool(memory, ringSizeOf(a.run)))
 			if status, ended := a.output.readStatus(); !ended || !status.bySignal() || !readJournal(a.journal).hasCheckpoint() {
 				return a.awaitOutcome(ctx)

@@ -142,7 +142,7 @@ const inventory = {
 	"%s has more than %d files; watch a file that each backup writes": "$1 hat mehr als $2 Dateien. Überwachen Sie eine Datei, die jede Sicherung schreibt",
 	"it has not reported yet": "Das Gerät hat noch nichts gemeldet",
 	"it has not reported its updates": "Das Gerät hat seine Updates nicht gemeldet",
-	"not reported yet; if that lasts, upgrade warren on the machine and on the controllers": "Noch nicht gemeldet. Bleibt das so, aktualisieren Sie warren auf dem Gerät und den Controllern",
+	"not reported yet; see whether the machine is online": "Noch nicht gemeldet. Prüfen Sie, ob das Gerät online ist",
 	"the last check is more than a week old; see whether the machine is online": "Die letzte Prüfung ist über eine Woche her. Prüfen Sie, ob das Gerät online ist",
 	"only the service can check programs; run warren install --now": "Nur der Dienst kann Programme prüfen. Führen Sie warren install --now aus",
 	"neither winget nor Chocolatey is installed; install one of them": "Weder winget noch Chocolatey ist installiert. Installieren Sie eines davon",
