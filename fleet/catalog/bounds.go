@@ -135,7 +135,9 @@ func sanitiseValue(v protoreflect.Value) protoreflect.Value {
 	return v
 }
 
-// SanitiseText shortens a string from a device, and replaces its control characters by spaces.
+// SanitiseText shortens a string from a device, and replaces by spaces its control characters
+// and those that change the direction of writing. Unlike safetext.Typeset it keeps joiners, which
+// are part of stored names.
 func SanitiseText(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.Is(unicode.Bidi_Control, r) {
