@@ -83,13 +83,17 @@ func csvCell(field string) Cell {
 // read as Windows-1252, the encoding in which Excel saves CSV in western Europe and the Americas.
 func decodeCSV(data []byte) (_ string, isWindows1252 bool, err error) {
 	text := textfile.DecodeLenient(data)
-	switch hasMark := !bytes.Equal(text, data); {
-	case utf8.Valid(text):
-		return string(text), false, nil
-	case hasMark:
-		_, err = textfile.Decode(data) // Decode's error names the invalid line
-		return "", false, fault.New(fault.Invalid, "%w", err).Try(saveAsHint)
+	hasMark := !bytes.Equal(text, data)
+	mayBeCutOff := bytes.HasSuffix(text, []byte("\ufffd"))
+	if hasMark && (mayBeCutOff || !utf8.Valid(text)) {
+		if _, err := textfile.Decode(data); err != nil { // the error names the invalid line
+			return "", false, fault.New(fault.Invalid, "%w", err).Try(saveAsHint)
+		}
 	}
+	if utf8.Valid(text) {
+		return string(text), false, nil
+	}
+
 	text, err = charmap.Windows1252.NewDecoder().Bytes(data)
 	return string(text), true, err
 }

@@ -66,6 +66,7 @@ func TestEncodings(t *testing.T) {
 	mustRefuse(t, []byte(inUTF16(binary.LittleEndian, text)), "neither text")
 	mustRefuse(t, []byte(inUTF16(binary.BigEndian, text)), "neither text")
 	mustRefuse(t, []byte("\ufeff"+windows1252), "line 2 is not UTF-8")
+	mustRefuse(t, []byte(inUTF16(binary.LittleEndian, "\ufeffa,b\r\nc,")+"d"), "line 2 is not UTF-8")
 	if got := shown(mustRead(t, []byte(inUTF16(binary.LittleEndian, "\ufeff見本,🙂"))).Sheets[0]); got != "1:見本|🙂" {
 		t.Error(got)
 	}
