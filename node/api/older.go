@@ -22,8 +22,8 @@ func (m *Member) outdatedVersionProblems() (out []problem.Problem) {
 	if len(outdated) > 0 {
 		out = append(out, problem.Problem{
 			Code: problem.OlderMembers, Severity: problem.Warning, Args: []string{strings.Join(outdated, ", "), command.PreviousRelease},
-			Summary: "this version of warren works beside " + command.PreviousRelease + " or later, but " + fault.RunOlder(outdated) + ", which a change of the policy can lock out",
-			Hint:    "update " + outdated[0] + " to " + command.PreviousRelease + " first, with warren update " + outdated[0] + " -- FILE, or by installing that release's package on the machine itself",
+			Summary: "this version of warren works beside " + command.PreviousRelease + " or later, but " + fault.RunOlder(outdated) + ", which may be unable to read the policy, and then allows nothing",
+			Hint:    "update " + outdated[0] + " to " + command.PreviousRelease + " first, with warren update " + outdated[0] + " -- FILE; if it denies that, install that release's package on the machine itself",
 		})
 	}
 

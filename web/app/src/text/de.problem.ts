@@ -67,7 +67,7 @@ export const problems: Problems = {
 	"notify-impaired": (what) => ["Die Benachrichtigungen laufen nur eingeschränkt", `${what.replace(/\.$/, "")}.`],
 	"delivery-unknown": (why) => ["Ob Alarme und Berichte ankommen, ist nicht bekannt", `${why.replace(/\.$/, "")}.`],
 	"token-ends": (name, time) => [`Das API-Token ${name} endet ${time}`, "Legen Sie mit warren api tokens add ein neues an, geben Sie es dem Programm, und entfernen Sie dann dieses."],
-	"older-members": (names, release) => [`Aktualisieren Sie warren auf ${names} zuerst auf ${release}`, "Eine Änderung der Richtlinie kann eine ältere Version aussperren. Verwenden Sie warren update mit dem Paket dieser Version, oder installieren Sie das Paket vor Ort."],
+	"older-members": (names, release) => [`Aktualisieren Sie warren auf ${names} zuerst auf ${release}`, "Eine ältere Version kann die Richtlinie womöglich nicht lesen und erlaubt dann nichts. Verwenden Sie warren update mit dem Paket dieser Version. Lehnt ein Gerät das ab, installieren Sie das Paket vor Ort."],
 
 	"cannot-join": ["Dieses Gerät ist noch nicht beigetreten und versucht es weiter", "Prüfen Sie Netzwerk und Proxy mit warren doctor."],
 	"waits-for-approval": ["Dieses Gerät wartet auf Genehmigung", "Ein Admin muss seine sechs Wörter vergleichen und den Beitritt genehmigen."],

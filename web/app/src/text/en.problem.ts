@@ -71,7 +71,7 @@ export const problems = {
 	"notify-impaired": (what) => ["Notifications do not work fully", `${what.replace(/\.$/, "")}.`],
 	"delivery-unknown": (why) => ["It is not known whether alerts and reports arrive", `${why.replace(/\.$/, "")}.`],
 	"token-ends": (name, time) => [`The API token ${name} ends at ${time}`, "Add another with warren api tokens add, give it to its program, and then remove this one."],
-	"older-members": (names, release) => [`Update warren to ${release} first on ${names}`, "A change of the policy can lock an older version out. Use warren update with that release's package, or install the package on the machine itself."],
+	"older-members": (names, release) => [`Update warren to ${release} first on ${names}`, "An older version may be unable to read the policy, and then allows nothing. Use warren update with that release's package. If a machine denies that, install the package on the machine itself."],
 
 	"cannot-join": ["This machine has not joined yet, and keeps trying", "Check its network and its proxy with warren doctor."],
 	"waits-for-approval": ["This machine is waiting for approval", "An admin has to compare its six words and approve it."],
