@@ -201,6 +201,18 @@ func TestARemovalIsCheckedAfterAnotherHasAskedForARestart(t *testing.T) {
 	d.want(Remove, "First|Second", "First 1>", "remove Second: its uninstaller reported success, but Windows still lists it")
 }
 
+func TestAProgramMayStayListedWhereAFakeChocolateyAsksForARestart(t *testing.T) {
+	d := newDesk(t)
+	d.wait = time.Millisecond
+	choco := newFakeProgram(d.Chocolatey + `\choco.exe`)
+	d.want(Install, "7zip", "choco:7zip >2.0", noError)
+	uninstaller := newFakeProgram(d.dir + `\7-Zip\remove.exe`)
+	register(t, "7", map[string]string{"DisplayName": "7Zip", "QuietUninstallString": string(uninstaller) + " /pretend"})
+
+	choco.endsWith("3010")
+	d.want(Remove, "7zip", "choco:7zip 2.0>", "needs a reboot", noError)
+}
+
 func TestChangesAreReportedAfterAnInstallerHasRestartedTheMachine(t *testing.T) {
 	d := newDesk(t)
 	path := d.msi("a.msi", product{codeA, "1.0.0", "Rude"})
