@@ -25,6 +25,11 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 	if err != nil {
 		return err
 	}
+	headersUser, err := client.UserOfScript(work.GetScript())
+	if err != nil {
+		return err
+	}
+	spec.User = cmp.Or(f.user, headersUser, spec.GetUser())
 	undo, err := a.undoOf(f, spec.GetTerms())
 	if err != nil {
 		return err
@@ -64,7 +69,7 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 		}
 		asks := len(allowed) > few || f.destructive && (len(allowed) > 0 || spec.GetContinuous())
 		willAsk := asks && !a.yes
-		deservesPreview := !p.GetSingle() || f.later() || script != nil || p.GetStops() > 0
+		deservesPreview := !p.GetSingle() || f.later() || script != nil || headersUser != "" || p.GetStops() > 0
 		if willAsk || !a.json && deservesPreview {
 			a.sayPreview(spec, p)
 		} else if asks && !a.json {

@@ -57,7 +57,7 @@ const retryPause = 5
 func (f *actFlags) add(cmd *cobra.Command) {
 	s := cmd.Flags()
 	f.set = s
-	s.StringVarP(&f.user, "user", "u", "", "user on the machines (default: your user name here for a command or script, else root)")
+	s.StringVarP(&f.user, "user", "u", "", "user on the machines (default: the script's, else your user name here; root for an action)")
 	s.Uint32Var(&f.parallel, "parallel", 0, "at most `N` machines at a time (default all)")
 	s.Var(&f.timeout, "timeout", "end it on a machine after this long (default 1h)")
 	s.StringVar(&f.canary, "canary", "", "start with `N` machines, or N%, and stop if one of them fails")

@@ -83,6 +83,34 @@ echo "$WHO"`
 	}
 }
 
+func TestAFilesHeaderHoldsWhateverElseTheFileHas(t *testing.T) {
+	t.Parallel()
+	w, ctx := hosttest.New(t), caller.As(t.Context(), 0)
+	w.Device("web", "web")
+	const header = "# --- warren\n# parameters: {MODE: {default: list}}\n# ---\n"
+	for text, want := range map[string]string{
+		header + "# Aufr\xe4umen":                            "map[MODE:list]",
+		"\ufeff" + header + "# Aufr\xe4umen":                 "map[MODE:list]",
+		header + "echo '\x1b[1m'":                            "map[MODE:list]",
+		strings.ReplaceAll(header, "\n", "\r\n"):             "map[MODE:list]",
+		header + "exit\n\x00\xff":                            "map[MODE:list]",
+		"exit\nscript in an archive\x00\n" + header:          "map[]",
+		strings.Replace(header, "list", "aufr\xe4umen", 1):   "line 2: the header is not UTF-8",
+		strings.Replace(header, "default", "dfault", 1):      `line 2: unknown key "dfault"`,
+		strings.TrimSuffix(header, "# ---\n") + "echo $MODE": "the header has no end",
+	} {
+		work := &jobv1.Work{What: &jobv1.Work_Script{Script: &jobv1.Script{Name: "tidy.py", Text: []byte(text)}}}
+		d, err := jobsOf(w).draftJob(ctx, &jobv1.Spec{Selector: []string{"web"}, User: "root", Work: work}, false)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(d.Work.GetParameters())
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+	}
+}
+
 func TestAnEditOfARemovedScriptSparesItsLaterNamesake(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -73,12 +73,16 @@ func Bind(s *jobv1.LibraryScript, values map[string]string, secrets, args []stri
 
 // Rebind repeats the checks of Bind on existing work, and returns a copy with the defaults filled
 // in. It reads the header from the work's own script, so it needs no library. It returns work
-// without a readable header unchanged.
+// without a header unchanged.
 func Rebind(work *jobv1.Work) (*jobv1.Work, error) {
-	s := parseWorkHeader(work)
-	if s == nil {
+	s, err := HeaderOf(work.GetScript())
+	if err != nil {
+		return nil, err
+	}
+	if !s.GetDeclared() {
 		return work, nil
 	}
+	relaxForFile(s, work)
 
 	values := maps.Clone(work.GetParameters())
 	// Bind has set the secrets that were not given to the empty string.
@@ -98,29 +102,17 @@ func Rebind(work *jobv1.Work) (*jobv1.Work, error) {
 	return work, nil
 }
 
-// parseWorkHeader returns the declarations in the header of work's script, or nil if there is no
-// valid header. It relaxes them for a file that is not from the library: such a file accepts
-// undeclared variables, and any of its parameters may be given as a secret.
-func parseWorkHeader(work *jobv1.Work) *jobv1.LibraryScript {
-	program := work.GetScript()
-	text, err := normaliseText(program.GetText())
-	if err != nil {
-		return nil
-	}
-	extension := Extension(program.GetName())
-	s, err := Parse(extension, text)
-	if err != nil || !s.GetDeclared() {
-		return nil
-	}
-
-	label := strings.TrimSuffix(program.GetName(), extension)
+// relaxForFile relaxes the declarations s if work's script is not from the library. Such a file
+// accepts undeclared variables, and any of its parameters may be given as a secret.
+func relaxForFile(s *jobv1.LibraryScript, work *jobv1.Work) {
+	name := work.GetScript().GetName()
+	label := strings.TrimSuffix(name, Extension(name))
 	if isFile := !versionedLabel.MatchString(label) && Starter(label) == nil; isFile {
 		s.Declared = false
 		s.Parameters = slices.DeleteFunc(s.GetParameters(), func(p *jobv1.ScriptParameter) bool {
 			return !p.GetSecret() && slices.Contains(work.GetSecrets(), p.GetName())
 		})
 	}
-	return s
 }
 
 // versionedLabel matches the Label of any library script except a starter script.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/text/unicode/norm"
@@ -44,25 +45,39 @@ func Parse(extension, text string) (*jobv1.LibraryScript, error) {
 
 	s := &jobv1.LibraryScript{Extension: extension, Text: text, System: systemOf(extension, text)}
 	lines := strings.Split(text, "\n")
-	root, err := decodeHeader(lines)
-	if err != nil {
+	if err := parseHeader(lines, s); err != nil {
 		return nil, err
 	}
-	if s.Declared = root != nil; !s.Declared {
+	switch {
+	case !s.Declared:
 		s.Description = guessDescription(lines)
 		s.Warning = mistypedFenceWarning(lines)
-		return s, nil
-	}
-
-	var r headerReader
-	r.readHeader(root, s)
-	if r.err != nil {
-		return nil, r.err
-	}
-	if s.Description == "" {
+	case s.Description == "":
 		s.Description, _ = findSynopsis(lines)
 	}
 	return s, nil
+}
+
+// parseHeader reads the header among a script's lines into s, and sets s.Declared if there is one.
+func parseHeader(lines []string, s *jobv1.LibraryScript) error {
+	root, err := decodeHeader(lines)
+	if root == nil {
+		return err
+	}
+
+	s.Declared = true
+	var r headerReader
+	r.readHeader(root, s)
+	return r.err
+}
+
+// HeaderOf returns what the header of a job's script declares. Only the header has to be UTF-8, since
+// the rest of a file may be in a code page, or be an archive.
+func HeaderOf(program *jobv1.Script) (*jobv1.LibraryScript, error) {
+	// An archive begins at the latest with the first zero byte, and may hold scripts of its own.
+	text, _, _ := strings.Cut(string(job.ScriptText(program.GetText())), "\x00")
+	s := &jobv1.LibraryScript{}
+	return s, parseHeader(strings.Split(text, "\n"), s)
 }
 
 // The operating systems that a script can be written for, as runtime.GOOS names them.
@@ -115,7 +130,7 @@ func decodeHeader(lines []string) (*yaml.Node, error) {
 	}
 
 	var text strings.Builder
-	for _, line := range lines[start+1:] {
+	for i, line := range lines[start+1:] {
 		if label, ok := parseFence(line); ok && label == "" {
 			// The leading newlines give the YAML nodes the line numbers of the file.
 			return decodeYAML(strings.Repeat("\n", start+1) + text.String())
@@ -125,6 +140,9 @@ func decodeHeader(lines []string) (*yaml.Node, error) {
 		// A line of code ends the comment before the header was closed.
 		if !ok && comment != "" {
 			break
+		}
+		if !utf8.ValidString(comment) {
+			return nil, fmt.Errorf("line %d: the header is not UTF-8 text: save the file as UTF-8, or keep the header to ASCII", start+i+2)
 		}
 		// Text that is copied from a web page has no-break spaces.
 		comment = strings.ReplaceAll(comment, "\u00a0", " ")

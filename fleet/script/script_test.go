@@ -83,8 +83,8 @@ func TestAHeaderIsReadHoweverItWasSaved(t *testing.T) {
 
 func TestASignedScriptWithoutAMarkKeepsItsHeader(t *testing.T) {
 	signed := &jobv1.Script{Name: "greet.sh", Text: inUTF16(sample, binary.LittleEndian)}
-	if s := parseWorkHeader(&jobv1.Work{What: &jobv1.Work_Script{Script: signed}}); len(s.GetParameters()) == 0 {
-		t.Errorf("the script declares %v", s)
+	if s, err := HeaderOf(signed); err != nil || len(s.GetParameters()) == 0 {
+		t.Errorf("the script declares %v: %v", s, err)
 	}
 }
 

@@ -36,6 +36,15 @@ func ParseScript(file string, content []byte) (s *jobv1.LibraryScript, _ error) 
 	return s, nil
 }
 
+// UserOfScript returns the user that the header of a job's script names, or "".
+func UserOfScript(program *jobv1.Script) (string, error) {
+	s, err := script.HeaderOf(program)
+	if err != nil {
+		return "", fault.New(fault.Invalid, "%s: %w", cmp.Or(program.GetName(), "the script"), err).Try("again once its header is corrected")
+	}
+	return s.GetUser(), nil
+}
+
 // ScriptLabel returns a script's name and version, such as "tidy@3", or only the name if the script
 // has no version.
 func ScriptLabel(s *jobv1.LibraryScript) string { return script.Label(s) }
