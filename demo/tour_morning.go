@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,6 +87,12 @@ func (t *tour) runJob(name string, args ...string) step {
 			ID      string `json:"id"`
 			Version int    `json:"version"`
 			State   string `json:"state"`
+			Results []struct {
+				Device string `json:"device"`
+				State  string `json:"state"`
+				Reason string `json:"reason"`
+				Stderr string `json:"stderr"`
+			} `json:"results"`
 		}
 		if err := t.technician.verb(ctx, &started, args...); err != nil {
 			return err
@@ -100,10 +107,17 @@ func (t *tour) runJob(name string, args ...string) step {
 			}
 			return nil
 		})
-		if err == nil && job.State == "failed" {
-			return fault.New(fault.Internal, "the job %s has failed; it runs as you, so start the tour from an account with a login shell", name)
+		if err != nil || job.State == "done" {
+			return err
 		}
-		return err
+
+		var causes []string
+		for _, r := range job.Results {
+			if r.State != "done" {
+				causes = append(causes, fmt.Sprintf("on %s: %s", r.Device, cmp.Or(r.Reason, strings.TrimSpace(r.Stderr), r.State)))
+			}
+		}
+		return fault.New(fault.Internal, "the job %s, which runs as you, has failed %s", name, strings.Join(causes, "; "))
 	}
 }
 
