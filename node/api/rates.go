@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"warren/internal/retry"
@@ -25,6 +26,9 @@ const (
 type Rates struct {
 	calls       throttle.Limiter[identity.NodeID]
 	longestWait time.Duration
+	// reserving makes one step of reserving a turn and cancelling it. A turn cannot be given back
+	// once a later one has been reserved.
+	reserving sync.Mutex
 
 	follows, heartbeats streamSet
 }
@@ -55,6 +59,9 @@ func (r *Rates) Allow(ctx context.Context, id identity.NodeID) error {
 // reserveTurn takes the member's next turn and returns the time until then, unless that is too
 // long.
 func (r *Rates) reserveTurn(id identity.NodeID) (wait time.Duration, ok bool) {
+	r.reserving.Lock()
+	defer r.reserving.Unlock()
+
 	now := time.Now()
 	turn := r.calls.Bucket(id).ReserveN(now, 1)
 	wait = turn.DelayFrom(now)
