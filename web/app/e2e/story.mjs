@@ -154,7 +154,8 @@ export class Story {
 		const context = await this.context(options);
 		const page = await context.newPage();
 		await page.goto(this.warrenIn(state, "console", "--no-open"));
-		await page.waitForFunction(() => !location.hash.includes("t="));
+		// The token leaves the address before it has been exchanged, and a reload in between would lose it.
+		await page.waitForFunction(() => sessionStorage.getItem("warren.bearer") !== null);
 		return page;
 	}
 
@@ -216,7 +217,7 @@ export class Story {
 	async lastLook() {
 		const page = this.contexts.at(-1)?.pages().at(-1);
 		if (page !== undefined && !page.isClosed()) {
-			const text = await page.evaluate(() => document.body.innerText.slice(0, 1500)).catch(() => "");
+			const text = await page.evaluate(() => (document.body.innerText.trim() || document.body.innerHTML).slice(0, 1500)).catch(() => "");
 			console.log(`      at ${page.url()} it said: ${text.replace(/\s+/g, " ")}`);
 		}
 		for (const w of this.wrong) {

@@ -57,7 +57,7 @@ function Inside(): ReactElement {
 
 	if (who.data === undefined) {
 		return (
-			<Alone>{who.error && state === "lost" ? <Fault error={who.error} again={() => void who.refetch()} /> : <Loading />}</Alone>
+			<Alone>{who.error && state !== "connecting" ? <Fault error={who.error} again={() => void who.refetch()} /> : <Loading />}</Alone>
 		);
 	}
 	if (!who.data.founded || route.page === "first") {

@@ -116,6 +116,18 @@ export const edges = {
 		await first.getByRole("row", { name: /kiosk-1.*outgoing/ }).waitFor();
 	},
 
+	/** The page's first request fails, although the node is there. */
+	async firstRequestFails(s) {
+		const page = await s.enter();
+		const whoami = "**/warren.v1.ConsoleService/Whoami";
+		await page.route(whoami, (r) => r.fulfill({ status: 500, json: { code: "internal", message: "a fake fault" } }));
+		await page.reload();
+		await page.getByText("a fake fault").waitFor();
+		await page.unroute(whoami);
+		await page.getByRole("button", { name: "Try again" }).click();
+		await page.locator(".health h1").waitFor();
+	},
+
 	async many(s) {
 		const page = await s.enter();
 		await fakeDevices(page, 10_000, hostile);
