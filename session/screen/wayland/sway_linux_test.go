@@ -89,9 +89,17 @@ func TestSwayNamesAMonitorThatIsSwitchedOff(t *testing.T) {
 		t.Skip("sway 1.7 cannot switch off a headless monitor")
 	}
 	w.isTold(words.MonitorOff)
-	d.run("swaymsg", "output HEADLESS-1 dpms on")
+
+	// sway 1.10 drops the first frame of a monitor that is switched on, and draws the next one when
+	// something changes.
 	p.repaint(120)
-	w.seesQuarters(0, usualSize, 120)
+	d.run("swaymsg", "output HEADLESS-1 dpms on")
+	pointer := image.Pt(100, 100)
+	w.until("the new pattern", func() bool {
+		pointer.X ^= 1
+		w.point(pointer, 0)
+		return w.hasQuarters(0, usualSize, 120)
+	})
 }
 
 func TestSwayWithoutAMonitorSaysSo(t *testing.T) {

@@ -178,21 +178,24 @@ func (w *technician) seesExactly(monitor int, size image.Point, seed byte) {
 // seesQuarters waits until each quarter of a monitor has its colour, as it does when it is scaled too.
 func (w *technician) seesQuarters(monitor int, size image.Point, seed byte) {
 	w.t.Helper()
-	w.until("the pattern's quarters", func() bool {
-		bounds := w.monitor(monitor)
-		if w.picture == nil || bounds.Size() != size {
+	w.until("the pattern's quarters", func() bool { return w.hasQuarters(monitor, size, seed) })
+}
+
+// hasQuarters reports whether each quarter of a monitor has its colour. The caller holds w.mu.
+func (w *technician) hasQuarters(monitor int, size image.Point, seed byte) bool {
+	bounds := w.monitor(monitor)
+	if w.picture == nil || bounds.Size() != size {
+		return false
+	}
+	for _, quarter := range []image.Point{{1, 1}, {3, 1}, {1, 3}, {3, 3}} {
+		at := image.Pt(size.X*quarter.X/4, size.Y*quarter.Y/4)
+		got := w.picture.NRGBAAt(bounds.Min.X+at.X, bounds.Min.Y+at.Y)
+		want := pattern(at, size, seed)
+		if got.R/8 != want.R/8 || got.G/8 != want.G/8 || got.B/8 != want.B/8 {
 			return false
 		}
-		for _, quarter := range []image.Point{{1, 1}, {3, 1}, {1, 3}, {3, 3}} {
-			at := image.Pt(size.X*quarter.X/4, size.Y*quarter.Y/4)
-			got := w.picture.NRGBAAt(bounds.Min.X+at.X, bounds.Min.Y+at.Y)
-			want := pattern(at, size, seed)
-			if got.R/8 != want.R/8 || got.G/8 != want.G/8 || got.B/8 != want.B/8 {
-				return false
-			}
-		}
-		return true
-	})
+	}
+	return true
 }
 
 func (w *technician) input(in *warrenv1.ScreenInput) {
