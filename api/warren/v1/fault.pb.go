@@ -38,7 +38,9 @@ type Fault struct {
 	// The message and the hint, for a page.
 	Said *Said `protobuf:"bytes,5,opt,name=said,proto3" json:"said,omitempty"`
 	// What happened, where no error of the API carries the fault.
-	Message       string `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
+	// The call had committed a change before it failed.
+	Partial       bool `protobuf:"varint,7,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -115,18 +117,26 @@ func (x *Fault) GetMessage() string {
 	return ""
 }
 
+func (x *Fault) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 var File_warren_v1_fault_proto protoreflect.FileDescriptor
 
 const file_warren_v1_fault_proto_rawDesc = "" +
 	"\n" +
-	"\x15warren/v1/fault.proto\x12\twarren.v1\x1a\x14warren/v1/said.proto\"\x96\x01\n" +
+	"\x15warren/v1/fault.proto\x12\twarren.v1\x1a\x14warren/v1/said.proto\"\xb0\x01\n" +
 	"\x05Fault\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04hint\x18\x02 \x01(\tR\x04hint\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x0e\n" +
 	"\x02id\x18\x04 \x01(\tR\x02id\x12#\n" +
 	"\x04said\x18\x05 \x01(\v2\x0f.warren.v1.SaidR\x04said\x12\x18\n" +
-	"\amessage\x18\x06 \x01(\tR\amessageB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\amessage\x18\x06 \x01(\tR\amessage\x12\x18\n" +
+	"\apartial\x18\a \x01(\bR\apartialB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_fault_proto_rawDescOnce sync.Once

@@ -1186,7 +1186,12 @@ type Device struct {
 	// A link of over seven days has admitted it, and nobody has confirmed it yet.
 	Unconfirmed bool `protobuf:"varint,23,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	// A manager has removed it. Its state is "expired".
-	Removed       bool `protobuf:"varint,24,opt,name=removed,proto3" json:"removed,omitempty"`
+	Removed bool `protobuf:"varint,24,opt,name=removed,proto3" json:"removed,omitempty"`
+	// The technician of this machine reads it as a manager, or by a grant of "monitor". Where the two
+	// may not meet, the state is the one that a controller sees, and Watch does not tell of changes.
+	Monitored bool `protobuf:"varint,25,opt,name=monitored,proto3" json:"monitored,omitempty"`
+	// It is revoked because it has left by itself.
+	Left          bool `protobuf:"varint,26,opt,name=left,proto3" json:"left,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1385,6 +1390,20 @@ func (x *Device) GetUnconfirmed() bool {
 func (x *Device) GetRemoved() bool {
 	if x != nil {
 		return x.Removed
+	}
+	return false
+}
+
+func (x *Device) GetMonitored() bool {
+	if x != nil {
+		return x.Monitored
+	}
+	return false
+}
+
+func (x *Device) GetLeft() bool {
+	if x != nil {
+		return x.Left
 	}
 	return false
 }
@@ -4859,7 +4878,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\rDeviceRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\";\n" +
 	"\x0eDeviceResponse\x12)\n" +
-	"\x06device\x18\x01 \x01(\v2\x11.warren.v1.DeviceR\x06device\"\xd7\x04\n" +
+	"\x06device\x18\x01 \x01(\v2\x11.warren.v1.DeviceR\x06device\"\x89\x05\n" +
 	"\x06Device\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -4886,7 +4905,9 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\n" +
 	"may_be_off\x18\x16 \x01(\bR\bmayBeOff\x12 \n" +
 	"\vunconfirmed\x18\x17 \x01(\bR\vunconfirmed\x12\x18\n" +
-	"\aremoved\x18\x18 \x01(\bR\aremoved\"\x9b\x01\n" +
+	"\aremoved\x18\x18 \x01(\bR\aremoved\x12\x1c\n" +
+	"\tmonitored\x18\x19 \x01(\bR\tmonitored\x12\x12\n" +
+	"\x04left\x18\x1a \x01(\bR\x04left\"\x9b\x01\n" +
 	"\rRevokeRequest\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x17\n" +

@@ -233,6 +233,8 @@ type MatrixCell struct {
 	// 0 nothing, 1 reading and 2 writing its rows of the register, and when that ends.
 	Register      uint32 `protobuf:"varint,6,opt,name=register,proto3" json:"register,omitempty"`
 	RegisterUntil int64  `protobuf:"varint,7,opt,name=register_until,json=registerUntil,proto3" json:"register_until,omitempty"`
+	// The grant of the level has "record": true.
+	Recorded      bool `protobuf:"varint,8,opt,name=recorded,proto3" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -316,6 +318,13 @@ func (x *MatrixCell) GetRegisterUntil() int64 {
 	return 0
 }
 
+func (x *MatrixCell) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
+}
+
 type MineRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -356,7 +365,14 @@ type MineResponse struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Technician string                 `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
 	// Machines on which something is allowed, by name.
-	Places        []*Place `protobuf:"bytes,2,rep,name=places,proto3" json:"places,omitempty"`
+	Places []*Place `protobuf:"bytes,2,rep,name=places,proto3" json:"places,omitempty"`
+	// They work nowhere, and may only watch.
+	Observer bool `protobuf:"varint,3,opt,name=observer,proto3" json:"observer,omitempty"`
+	// The customers that a grant of "monitor" lets them read, and those where it also lets them write.
+	Reads  *Owners `protobuf:"bytes,4,opt,name=reads,proto3" json:"reads,omitempty"`
+	Writes *Owners `protobuf:"bytes,5,opt,name=writes,proto3" json:"writes,omitempty"`
+	// The customers where they do more than watch.
+	Works         *Owners `protobuf:"bytes,6,opt,name=works,proto3" json:"works,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -405,6 +421,88 @@ func (x *MineResponse) GetPlaces() []*Place {
 	return nil
 }
 
+func (x *MineResponse) GetObserver() bool {
+	if x != nil {
+		return x.Observer
+	}
+	return false
+}
+
+func (x *MineResponse) GetReads() *Owners {
+	if x != nil {
+		return x.Reads
+	}
+	return nil
+}
+
+func (x *MineResponse) GetWrites() *Owners {
+	if x != nil {
+		return x.Writes
+	}
+	return nil
+}
+
+func (x *MineResponse) GetWorks() *Owners {
+	if x != nil {
+		return x.Works
+	}
+	return nil
+}
+
+// Owners is a set of customers.
+type Owners struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	All   bool                   `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
+	// Empty stands for the provider's own machines.
+	Codes         []string `protobuf:"bytes,2,rep,name=codes,proto3" json:"codes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Owners) Reset() {
+	*x = Owners{}
+	mi := &file_warren_v1_meaning_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Owners) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Owners) ProtoMessage() {}
+
+func (x *Owners) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_meaning_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Owners.ProtoReflect.Descriptor instead.
+func (*Owners) Descriptor() ([]byte, []int) {
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Owners) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *Owners) GetCodes() []string {
+	if x != nil {
+		return x.Codes
+	}
+	return nil
+}
+
 type Place struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// NodeID.
@@ -420,7 +518,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[6]
+	mi := &file_warren_v1_meaning_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -432,7 +530,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[6]
+	mi := &file_warren_v1_meaning_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -445,7 +543,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{6}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Place) GetDevice() string {
@@ -484,7 +582,7 @@ type RightsRequest struct {
 
 func (x *RightsRequest) Reset() {
 	*x = RightsRequest{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[7]
+	mi := &file_warren_v1_meaning_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -496,7 +594,7 @@ func (x *RightsRequest) String() string {
 func (*RightsRequest) ProtoMessage() {}
 
 func (x *RightsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[7]
+	mi := &file_warren_v1_meaning_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -509,7 +607,7 @@ func (x *RightsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightsRequest.ProtoReflect.Descriptor instead.
 func (*RightsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{7}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{8}
 }
 
 type RightsResponse struct {
@@ -522,7 +620,7 @@ type RightsResponse struct {
 
 func (x *RightsResponse) Reset() {
 	*x = RightsResponse{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[8]
+	mi := &file_warren_v1_meaning_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +632,7 @@ func (x *RightsResponse) String() string {
 func (*RightsResponse) ProtoMessage() {}
 
 func (x *RightsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[8]
+	mi := &file_warren_v1_meaning_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +645,7 @@ func (x *RightsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightsResponse.ProtoReflect.Descriptor instead.
 func (*RightsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{8}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RightsResponse) GetRights() []*Right {
@@ -573,7 +671,7 @@ type Right struct {
 
 func (x *Right) Reset() {
 	*x = Right{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[9]
+	mi := &file_warren_v1_meaning_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -585,7 +683,7 @@ func (x *Right) String() string {
 func (*Right) ProtoMessage() {}
 
 func (x *Right) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[9]
+	mi := &file_warren_v1_meaning_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -598,7 +696,7 @@ func (x *Right) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Right.ProtoReflect.Descriptor instead.
 func (*Right) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{9}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Right) GetTechnician() string {
@@ -650,7 +748,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[10]
+	mi := &file_warren_v1_meaning_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -662,7 +760,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[10]
+	mi := &file_warren_v1_meaning_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -675,7 +773,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{10}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExplainRequest) GetSrc() string {
@@ -719,7 +817,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[11]
+	mi := &file_warren_v1_meaning_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +829,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[11]
+	mi := &file_warren_v1_meaning_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +842,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{11}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ExplainResponse) GetAllowed() bool {
@@ -792,7 +890,7 @@ type GrantLine struct {
 
 func (x *GrantLine) Reset() {
 	*x = GrantLine{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[12]
+	mi := &file_warren_v1_meaning_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -804,7 +902,7 @@ func (x *GrantLine) String() string {
 func (*GrantLine) ProtoMessage() {}
 
 func (x *GrantLine) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[12]
+	mi := &file_warren_v1_meaning_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -817,7 +915,7 @@ func (x *GrantLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLine.ProtoReflect.Descriptor instead.
 func (*GrantLine) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{12}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GrantLine) GetLine() uint32 {
@@ -871,7 +969,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[13]
+	mi := &file_warren_v1_meaning_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -883,7 +981,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[13]
+	mi := &file_warren_v1_meaning_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -896,7 +994,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{13}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CompareRequest) GetPolicy() []byte {
@@ -925,7 +1023,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[14]
+	mi := &file_warren_v1_meaning_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1035,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[14]
+	mi := &file_warren_v1_meaning_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1048,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{14}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CompareResponse) GetAllowed() []*RightChange {
@@ -1013,7 +1111,7 @@ type HandedKeys struct {
 
 func (x *HandedKeys) Reset() {
 	*x = HandedKeys{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[15]
+	mi := &file_warren_v1_meaning_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1025,7 +1123,7 @@ func (x *HandedKeys) String() string {
 func (*HandedKeys) ProtoMessage() {}
 
 func (x *HandedKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[15]
+	mi := &file_warren_v1_meaning_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1038,7 +1136,7 @@ func (x *HandedKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandedKeys.ProtoReflect.Descriptor instead.
 func (*HandedKeys) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *HandedKeys) GetWho() []string {
@@ -1096,7 +1194,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[16]
+	mi := &file_warren_v1_meaning_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1108,7 +1206,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[16]
+	mi := &file_warren_v1_meaning_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1121,7 +1219,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RightChange) GetWho() []string {
@@ -1195,7 +1293,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[17]
+	mi := &file_warren_v1_meaning_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1305,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[17]
+	mi := &file_warren_v1_meaning_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1318,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{17}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{18}
 }
 
 type HistoryResponse struct {
@@ -1233,7 +1331,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[18]
+	mi := &file_warren_v1_meaning_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1343,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[18]
+	mi := &file_warren_v1_meaning_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1356,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{18}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *HistoryResponse) GetRevisions() []*PolicyRevision {
@@ -1282,7 +1380,7 @@ type PolicyRevision struct {
 
 func (x *PolicyRevision) Reset() {
 	*x = PolicyRevision{}
-	mi := &file_warren_v1_meaning_proto_msgTypes[19]
+	mi := &file_warren_v1_meaning_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1294,7 +1392,7 @@ func (x *PolicyRevision) String() string {
 func (*PolicyRevision) ProtoMessage() {}
 
 func (x *PolicyRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_meaning_proto_msgTypes[19]
+	mi := &file_warren_v1_meaning_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1307,7 +1405,7 @@ func (x *PolicyRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRevision.ProtoReflect.Descriptor instead.
 func (*PolicyRevision) Descriptor() ([]byte, []int) {
-	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{19}
+	return file_warren_v1_meaning_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PolicyRevision) GetRevision() uint64 {
@@ -1357,7 +1455,7 @@ const file_warren_v1_meaning_proto_rawDesc = "" +
 	"\n" +
 	"technician\x18\x01 \x01(\tR\n" +
 	"technician\x12\x14\n" +
-	"\x05hosts\x18\x02 \x03(\tR\x05hosts\"\xcf\x01\n" +
+	"\x05hosts\x18\x02 \x03(\tR\x05hosts\"\xeb\x01\n" +
 	"\n" +
 	"MatrixCell\x12\x1e\n" +
 	"\n" +
@@ -1368,13 +1466,21 @@ const file_warren_v1_meaning_proto_rawDesc = "" +
 	"\x05until\x18\x04 \x01(\x03R\x05until\x12\x16\n" +
 	"\x06others\x18\x05 \x03(\rR\x06others\x12\x1a\n" +
 	"\bregister\x18\x06 \x01(\rR\bregister\x12%\n" +
-	"\x0eregister_until\x18\a \x01(\x03R\rregisterUntil\"\r\n" +
-	"\vMineRequest\"X\n" +
+	"\x0eregister_until\x18\a \x01(\x03R\rregisterUntil\x12\x1a\n" +
+	"\brecorded\x18\b \x01(\bR\brecorded\"\r\n" +
+	"\vMineRequest\"\xf1\x01\n" +
 	"\fMineResponse\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x01 \x01(\tR\n" +
 	"technician\x12(\n" +
-	"\x06places\x18\x02 \x03(\v2\x10.warren.v1.PlaceR\x06places\"_\n" +
+	"\x06places\x18\x02 \x03(\v2\x10.warren.v1.PlaceR\x06places\x12\x1a\n" +
+	"\bobserver\x18\x03 \x01(\bR\bobserver\x12'\n" +
+	"\x05reads\x18\x04 \x01(\v2\x11.warren.v1.OwnersR\x05reads\x12)\n" +
+	"\x06writes\x18\x05 \x01(\v2\x11.warren.v1.OwnersR\x06writes\x12'\n" +
+	"\x05works\x18\x06 \x01(\v2\x11.warren.v1.OwnersR\x05works\"0\n" +
+	"\x06Owners\x12\x10\n" +
+	"\x03all\x18\x01 \x01(\bR\x03all\x12\x14\n" +
+	"\x05codes\x18\x02 \x03(\tR\x05codes\"_\n" +
 	"\x05Place\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1466,7 +1572,7 @@ func file_warren_v1_meaning_proto_rawDescGZIP() []byte {
 	return file_warren_v1_meaning_proto_rawDescData
 }
 
-var file_warren_v1_meaning_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_warren_v1_meaning_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_warren_v1_meaning_proto_goTypes = []any{
 	(*MatrixRequest)(nil),   // 0: warren.v1.MatrixRequest
 	(*MatrixResponse)(nil),  // 1: warren.v1.MatrixResponse
@@ -1474,50 +1580,54 @@ var file_warren_v1_meaning_proto_goTypes = []any{
 	(*MatrixCell)(nil),      // 3: warren.v1.MatrixCell
 	(*MineRequest)(nil),     // 4: warren.v1.MineRequest
 	(*MineResponse)(nil),    // 5: warren.v1.MineResponse
-	(*Place)(nil),           // 6: warren.v1.Place
-	(*RightsRequest)(nil),   // 7: warren.v1.RightsRequest
-	(*RightsResponse)(nil),  // 8: warren.v1.RightsResponse
-	(*Right)(nil),           // 9: warren.v1.Right
-	(*ExplainRequest)(nil),  // 10: warren.v1.ExplainRequest
-	(*ExplainResponse)(nil), // 11: warren.v1.ExplainResponse
-	(*GrantLine)(nil),       // 12: warren.v1.GrantLine
-	(*CompareRequest)(nil),  // 13: warren.v1.CompareRequest
-	(*CompareResponse)(nil), // 14: warren.v1.CompareResponse
-	(*HandedKeys)(nil),      // 15: warren.v1.HandedKeys
-	(*RightChange)(nil),     // 16: warren.v1.RightChange
-	(*HistoryRequest)(nil),  // 17: warren.v1.HistoryRequest
-	(*HistoryResponse)(nil), // 18: warren.v1.HistoryResponse
-	(*PolicyRevision)(nil),  // 19: warren.v1.PolicyRevision
+	(*Owners)(nil),          // 6: warren.v1.Owners
+	(*Place)(nil),           // 7: warren.v1.Place
+	(*RightsRequest)(nil),   // 8: warren.v1.RightsRequest
+	(*RightsResponse)(nil),  // 9: warren.v1.RightsResponse
+	(*Right)(nil),           // 10: warren.v1.Right
+	(*ExplainRequest)(nil),  // 11: warren.v1.ExplainRequest
+	(*ExplainResponse)(nil), // 12: warren.v1.ExplainResponse
+	(*GrantLine)(nil),       // 13: warren.v1.GrantLine
+	(*CompareRequest)(nil),  // 14: warren.v1.CompareRequest
+	(*CompareResponse)(nil), // 15: warren.v1.CompareResponse
+	(*HandedKeys)(nil),      // 16: warren.v1.HandedKeys
+	(*RightChange)(nil),     // 17: warren.v1.RightChange
+	(*HistoryRequest)(nil),  // 18: warren.v1.HistoryRequest
+	(*HistoryResponse)(nil), // 19: warren.v1.HistoryResponse
+	(*PolicyRevision)(nil),  // 20: warren.v1.PolicyRevision
 }
 var file_warren_v1_meaning_proto_depIdxs = []int32{
 	3,  // 0: warren.v1.MatrixRequest.changes:type_name -> warren.v1.MatrixCell
 	3,  // 1: warren.v1.MatrixResponse.cells:type_name -> warren.v1.MatrixCell
-	12, // 2: warren.v1.MatrixResponse.grants:type_name -> warren.v1.GrantLine
+	13, // 2: warren.v1.MatrixResponse.grants:type_name -> warren.v1.GrantLine
 	2,  // 3: warren.v1.MatrixResponse.closed_hosts:type_name -> warren.v1.ClosedHosts
-	6,  // 4: warren.v1.MineResponse.places:type_name -> warren.v1.Place
-	9,  // 5: warren.v1.RightsResponse.rights:type_name -> warren.v1.Right
-	12, // 6: warren.v1.ExplainResponse.grants:type_name -> warren.v1.GrantLine
-	16, // 7: warren.v1.CompareResponse.allowed:type_name -> warren.v1.RightChange
-	16, // 8: warren.v1.CompareResponse.denied:type_name -> warren.v1.RightChange
-	15, // 9: warren.v1.CompareResponse.keys:type_name -> warren.v1.HandedKeys
-	19, // 10: warren.v1.HistoryResponse.revisions:type_name -> warren.v1.PolicyRevision
-	10, // 11: warren.v1.MeaningService.Explain:input_type -> warren.v1.ExplainRequest
-	13, // 12: warren.v1.MeaningService.Compare:input_type -> warren.v1.CompareRequest
-	17, // 13: warren.v1.MeaningService.History:input_type -> warren.v1.HistoryRequest
-	7,  // 14: warren.v1.MeaningService.Rights:input_type -> warren.v1.RightsRequest
-	4,  // 15: warren.v1.MeaningService.Mine:input_type -> warren.v1.MineRequest
-	0,  // 16: warren.v1.MeaningService.Matrix:input_type -> warren.v1.MatrixRequest
-	11, // 17: warren.v1.MeaningService.Explain:output_type -> warren.v1.ExplainResponse
-	14, // 18: warren.v1.MeaningService.Compare:output_type -> warren.v1.CompareResponse
-	18, // 19: warren.v1.MeaningService.History:output_type -> warren.v1.HistoryResponse
-	8,  // 20: warren.v1.MeaningService.Rights:output_type -> warren.v1.RightsResponse
-	5,  // 21: warren.v1.MeaningService.Mine:output_type -> warren.v1.MineResponse
-	1,  // 22: warren.v1.MeaningService.Matrix:output_type -> warren.v1.MatrixResponse
-	17, // [17:23] is the sub-list for method output_type
-	11, // [11:17] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	7,  // 4: warren.v1.MineResponse.places:type_name -> warren.v1.Place
+	6,  // 5: warren.v1.MineResponse.reads:type_name -> warren.v1.Owners
+	6,  // 6: warren.v1.MineResponse.writes:type_name -> warren.v1.Owners
+	6,  // 7: warren.v1.MineResponse.works:type_name -> warren.v1.Owners
+	10, // 8: warren.v1.RightsResponse.rights:type_name -> warren.v1.Right
+	13, // 9: warren.v1.ExplainResponse.grants:type_name -> warren.v1.GrantLine
+	17, // 10: warren.v1.CompareResponse.allowed:type_name -> warren.v1.RightChange
+	17, // 11: warren.v1.CompareResponse.denied:type_name -> warren.v1.RightChange
+	16, // 12: warren.v1.CompareResponse.keys:type_name -> warren.v1.HandedKeys
+	20, // 13: warren.v1.HistoryResponse.revisions:type_name -> warren.v1.PolicyRevision
+	11, // 14: warren.v1.MeaningService.Explain:input_type -> warren.v1.ExplainRequest
+	14, // 15: warren.v1.MeaningService.Compare:input_type -> warren.v1.CompareRequest
+	18, // 16: warren.v1.MeaningService.History:input_type -> warren.v1.HistoryRequest
+	8,  // 17: warren.v1.MeaningService.Rights:input_type -> warren.v1.RightsRequest
+	4,  // 18: warren.v1.MeaningService.Mine:input_type -> warren.v1.MineRequest
+	0,  // 19: warren.v1.MeaningService.Matrix:input_type -> warren.v1.MatrixRequest
+	12, // 20: warren.v1.MeaningService.Explain:output_type -> warren.v1.ExplainResponse
+	15, // 21: warren.v1.MeaningService.Compare:output_type -> warren.v1.CompareResponse
+	19, // 22: warren.v1.MeaningService.History:output_type -> warren.v1.HistoryResponse
+	9,  // 23: warren.v1.MeaningService.Rights:output_type -> warren.v1.RightsResponse
+	5,  // 24: warren.v1.MeaningService.Mine:output_type -> warren.v1.MineResponse
+	1,  // 25: warren.v1.MeaningService.Matrix:output_type -> warren.v1.MatrixResponse
+	20, // [20:26] is the sub-list for method output_type
+	14, // [14:20] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_meaning_proto_init() }
@@ -1531,7 +1641,7 @@ func file_warren_v1_meaning_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_meaning_proto_rawDesc), len(file_warren_v1_meaning_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -377,7 +377,9 @@ func (*RemovePasskeyResponse) Descriptor() ([]byte, []int) {
 }
 
 type ChallengeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The token of a pairing link. The call fails if Register would refuse it, so that no passkey is made for nothing.
+	PairingToken  string `protobuf:"bytes,1,opt,name=pairing_token,json=pairingToken,proto3" json:"pairing_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -410,6 +412,13 @@ func (x *ChallengeRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ChallengeRequest.ProtoReflect.Descriptor instead.
 func (*ChallengeRequest) Descriptor() ([]byte, []int) {
 	return file_warren_browser_v1_passkey_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ChallengeRequest) GetPairingToken() string {
+	if x != nil {
+		return x.PairingToken
+	}
+	return ""
 }
 
 type ChallengeResponse struct {
@@ -647,8 +656,9 @@ const file_warren_browser_v1_passkey_proto_rawDesc = "" +
 	"\a_synced\"*\n" +
 	"\x14RemovePasskeyRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x17\n" +
-	"\x15RemovePasskeyResponse\"\x12\n" +
-	"\x10ChallengeRequest\"1\n" +
+	"\x15RemovePasskeyResponse\"7\n" +
+	"\x10ChallengeRequest\x12#\n" +
+	"\rpairing_token\x18\x01 \x01(\tR\fpairingToken\"1\n" +
 	"\x11ChallengeResponse\x12\x1c\n" +
 	"\tchallenge\x18\x01 \x01(\fR\tchallenge\"\xa9\x01\n" +
 	"\n" +

@@ -223,10 +223,12 @@ func (x *ListSecretsRequest) GetKnownTo() string {
 type ListSecretsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By name.
-	Secrets       []*Secret     `protobuf:"bytes,1,rep,name=secrets,proto3" json:"secrets,omitempty"`
-	Freshness     *v1.Freshness `protobuf:"bytes,2,opt,name=freshness,proto3" json:"freshness,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Secrets   []*Secret     `protobuf:"bytes,1,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	Freshness *v1.Freshness `protobuf:"bytes,2,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	// If the request names a customer: the people who can be readers of its secrets.
+	PossibleReaders []string `protobuf:"bytes,3,rep,name=possible_readers,json=possibleReaders,proto3" json:"possible_readers,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ListSecretsResponse) Reset() {
@@ -269,6 +271,13 @@ func (x *ListSecretsResponse) GetSecrets() []*Secret {
 func (x *ListSecretsResponse) GetFreshness() *v1.Freshness {
 	if x != nil {
 		return x.Freshness
+	}
+	return nil
+}
+
+func (x *ListSecretsResponse) GetPossibleReaders() []string {
+	if x != nil {
+		return x.PossibleReaders
 	}
 	return nil
 }
@@ -1079,10 +1088,11 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\"K\n" +
 	"\x12ListSecretsRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x19\n" +
-	"\bknown_to\x18\x02 \x01(\tR\aknownTo\"\x8a\x01\n" +
+	"\bknown_to\x18\x02 \x01(\tR\aknownTo\"\xb5\x01\n" +
 	"\x13ListSecretsResponse\x126\n" +
 	"\asecrets\x18\x01 \x03(\v2\x1c.warren.continuity.v1.SecretR\asecrets\x12;\n" +
-	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xa8\x03\n" +
+	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\x12)\n" +
+	"\x10possible_readers\x18\x03 \x03(\tR\x0fpossibleReaders\"\xa8\x03\n" +
 	"\x06Secret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bcustomer\x18\x02 \x01(\tR\bcustomer\x12\x1c\n" +

@@ -251,8 +251,10 @@ type Ticket struct {
 	Undelivered string `protobuf:"bytes,16,opt,name=undelivered,proto3" json:"undelivered,omitempty"`
 	// For technicians: the controller cannot tell whether the answers were mailed.
 	DeliveryUnknown bool `protobuf:"varint,17,opt,name=delivery_unknown,json=deliveryUnknown,proto3" json:"delivery_unknown,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// For technicians: who may write to it, by name. Lists and older controllers leave it empty.
+	Writers       []string `protobuf:"bytes,18,rep,name=writers,proto3" json:"writers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Ticket) Reset() {
@@ -402,6 +404,13 @@ func (x *Ticket) GetDeliveryUnknown() bool {
 		return x.DeliveryUnknown
 	}
 	return false
+}
+
+func (x *Ticket) GetWriters() []string {
+	if x != nil {
+		return x.Writers
+	}
+	return nil
 }
 
 type ListTicketsRequest struct {
@@ -1558,7 +1567,7 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x04mail\x18\x0f \x01(\tR\x04mail\x12\x0e\n" +
 	"\x02id\x18\x10 \x01(\tR\x02id\x12\x1a\n" +
 	"\brecorded\x18\x11 \x01(\bR\brecorded\x12\x1a\n" +
-	"\bseverity\x18\x12 \x01(\tR\bseverity\"\x91\x04\n" +
+	"\bseverity\x18\x12 \x01(\tR\bseverity\"\xab\x04\n" +
 	"\x06Ticket\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x125\n" +
 	"\aopening\x18\x02 \x01(\v2\x1b.warren.desk.v1.TicketEventR\aopening\x12\x14\n" +
@@ -1577,7 +1586,8 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\bseverity\x18\x0e \x01(\tR\bseverity\x12\x18\n" +
 	"\aunsaved\x18\x0f \x01(\bR\aunsaved\x12 \n" +
 	"\vundelivered\x18\x10 \x01(\tR\vundelivered\x12)\n" +
-	"\x10delivery_unknown\x18\x11 \x01(\bR\x0fdeliveryUnknown\"\xd8\x01\n" +
+	"\x10delivery_unknown\x18\x11 \x01(\bR\x0fdeliveryUnknown\x12\x18\n" +
+	"\awriters\x18\x12 \x03(\tR\awriters\"\xd8\x01\n" +
 	"\x12ListTicketsRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x1a\n" +
 	"\bassignee\x18\x02 \x01(\tR\bassignee\x12\x10\n" +

@@ -921,7 +921,9 @@ type EditSiteResponse struct {
 	// A digest of the site's record before the edit.
 	Shown string `protobuf:"bytes,7,opt,name=shown,proto3" json:"shown,omitempty"`
 	// The route, host or exit that the edit adds is there already.
-	Replaces      bool `protobuf:"varint,8,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	Replaces bool `protobuf:"varint,8,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	// The adopted hosts that lose their route, and with it their virtual address and their name in DNS.
+	UnroutedHosts []string `protobuf:"bytes,9,rep,name=unrouted_hosts,json=unroutedHosts,proto3" json:"unrouted_hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1005,6 +1007,13 @@ func (x *EditSiteResponse) GetReplaces() bool {
 	return false
 }
 
+func (x *EditSiteResponse) GetUnroutedHosts() []string {
+	if x != nil {
+		return x.UnroutedHosts
+	}
+	return nil
+}
+
 var File_warren_gateway_v1_site_proto protoreflect.FileDescriptor
 
 const file_warren_gateway_v1_site_proto_rawDesc = "" +
@@ -1083,7 +1092,7 @@ const file_warren_gateway_v1_site_proto_rawDesc = "" +
 	"clear_tags\x18\x05 \x01(\bR\tclearTags\x12!\n" +
 	"\fclear_probes\x18\x06 \x01(\bR\vclearProbes\x12\x14\n" +
 	"\x05shown\x18\x11 \x01(\tR\x05shownB\x06\n" +
-	"\x04edit\"\x9a\x02\n" +
+	"\x04edit\"\xc1\x02\n" +
 	"\x10EditSiteResponse\x12+\n" +
 	"\x04site\x18\x01 \x01(\v2\x17.warren.gateway.v1.SiteR\x04site\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\bR\achanged\x12\x16\n" +
@@ -1091,7 +1100,8 @@ const file_warren_gateway_v1_site_proto_rawDesc = "" +
 	"\x0fsuggested_grant\x18\x04 \x01(\tR\x0esuggestedGrant\x12>\n" +
 	"\x0eaccess_changes\x18\x06 \x03(\v2\x17.warren.v1.AccessChangeR\raccessChanges\x12\x14\n" +
 	"\x05shown\x18\a \x01(\tR\x05shown\x12\x1a\n" +
-	"\breplaces\x18\b \x01(\bR\breplacesJ\x04\b\x05\x10\x06R\x06behind2\xb1\x01\n" +
+	"\breplaces\x18\b \x01(\bR\breplaces\x12%\n" +
+	"\x0eunrouted_hosts\x18\t \x03(\tR\runroutedHostsJ\x04\b\x05\x10\x06R\x06behind2\xb1\x01\n" +
 	"\vSiteService\x12Q\n" +
 	"\x04List\x12#.warren.gateway.v1.ListSitesRequest\x1a$.warren.gateway.v1.ListSitesResponse\x12O\n" +
 	"\x04Edit\x12\".warren.gateway.v1.EditSiteRequest\x1a#.warren.gateway.v1.EditSiteResponseB(Z&warren/api/warren/gateway/v1;gatewayv1b\x06proto3"

@@ -139,7 +139,11 @@ type Proposal struct {
 	// All that would run, for the person who decides. Lists leave it out.
 	Parts []*ProposalPart `protobuf:"bytes,17,rep,name=parts,proto3" json:"parts,omitempty"`
 	// Of Create: the devices that the selector gives too, but that run no jobs or that the caller may not read.
-	LeftOut       []string `protobuf:"bytes,18,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	LeftOut []string `protobuf:"bytes,18,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	// The name that its author has given to the job, if any.
+	Name string `protobuf:"bytes,19,opt,name=name,proto3" json:"name,omitempty"`
+	// When it would run; absent for at once.
+	Schedule      *Schedule `protobuf:"bytes,20,opt,name=schedule,proto3" json:"schedule,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -296,6 +300,20 @@ func (x *Proposal) GetParts() []*ProposalPart {
 func (x *Proposal) GetLeftOut() []string {
 	if x != nil {
 		return x.LeftOut
+	}
+	return nil
+}
+
+func (x *Proposal) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Proposal) GetSchedule() *Schedule {
+	if x != nil {
+		return x.Schedule
 	}
 	return nil
 }
@@ -784,13 +802,13 @@ var File_warren_job_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1cwarren/job/v1/proposal.proto\x12\rwarren.job.v1\x1a\x17warren/job/v1/job.proto\"\x9b\x01\n" +
+	"\x1cwarren/job/v1/proposal.proto\x12\rwarren.job.v1\x1a\x17warren/job/v1/job.proto\x1a\x1cwarren/job/v1/manifest.proto\"\x9b\x01\n" +
 	"\x15CreateProposalRequest\x12'\n" +
 	"\x04spec\x18\x01 \x01(\v2\x13.warren.job.v1.SpecR\x04spec\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\tR\x03key\x12\x16\n" +
 	"\x06script\x18\x04 \x01(\tR\x06script\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\xe4\x03\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\xad\x04\n" +
 	"\bProposal\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
@@ -811,7 +829,9 @@ const file_warren_job_v1_proposal_proto_rawDesc = "" +
 	"\x06answer\x18\x0f \x01(\tR\x06answer\x12\x10\n" +
 	"\x03job\x18\x10 \x01(\tR\x03job\x121\n" +
 	"\x05parts\x18\x11 \x03(\v2\x1b.warren.job.v1.ProposalPartR\x05parts\x12\x19\n" +
-	"\bleft_out\x18\x12 \x03(\tR\aleftOut\"8\n" +
+	"\bleft_out\x18\x12 \x03(\tR\aleftOut\x12\x12\n" +
+	"\x04name\x18\x13 \x01(\tR\x04name\x123\n" +
+	"\bschedule\x18\x14 \x01(\v2\x17.warren.job.v1.ScheduleR\bschedule\"8\n" +
 	"\fProposalPart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05lines\x18\x02 \x03(\tR\x05lines\"(\n" +
@@ -872,28 +892,30 @@ var file_warren_job_v1_proposal_proto_goTypes = []any{
 	(*ProposedTarget)(nil),         // 9: warren.job.v1.ProposedTarget
 	(*ProposalDecision)(nil),       // 10: warren.job.v1.ProposalDecision
 	(*Spec)(nil),                   // 11: warren.job.v1.Spec
+	(*Schedule)(nil),               // 12: warren.job.v1.Schedule
 }
 var file_warren_job_v1_proposal_proto_depIdxs = []int32{
 	11, // 0: warren.job.v1.CreateProposalRequest.spec:type_name -> warren.job.v1.Spec
 	2,  // 1: warren.job.v1.Proposal.parts:type_name -> warren.job.v1.ProposalPart
-	1,  // 2: warren.job.v1.ListProposalsResponse.proposals:type_name -> warren.job.v1.Proposal
-	11, // 3: warren.job.v1.ProposedJob.spec:type_name -> warren.job.v1.Spec
-	9,  // 4: warren.job.v1.ProposedJob.targets:type_name -> warren.job.v1.ProposedTarget
-	0,  // 5: warren.job.v1.ProposalService.Create:input_type -> warren.job.v1.CreateProposalRequest
-	3,  // 6: warren.job.v1.ProposalService.List:input_type -> warren.job.v1.ListProposalsRequest
-	5,  // 7: warren.job.v1.ProposalService.Get:input_type -> warren.job.v1.GetProposalRequest
-	6,  // 8: warren.job.v1.ProposalService.Approve:input_type -> warren.job.v1.ApproveProposalRequest
-	7,  // 9: warren.job.v1.ProposalService.Reject:input_type -> warren.job.v1.RejectProposalRequest
-	1,  // 10: warren.job.v1.ProposalService.Create:output_type -> warren.job.v1.Proposal
-	4,  // 11: warren.job.v1.ProposalService.List:output_type -> warren.job.v1.ListProposalsResponse
-	1,  // 12: warren.job.v1.ProposalService.Get:output_type -> warren.job.v1.Proposal
-	1,  // 13: warren.job.v1.ProposalService.Approve:output_type -> warren.job.v1.Proposal
-	1,  // 14: warren.job.v1.ProposalService.Reject:output_type -> warren.job.v1.Proposal
-	10, // [10:15] is the sub-list for method output_type
-	5,  // [5:10] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	12, // 2: warren.job.v1.Proposal.schedule:type_name -> warren.job.v1.Schedule
+	1,  // 3: warren.job.v1.ListProposalsResponse.proposals:type_name -> warren.job.v1.Proposal
+	11, // 4: warren.job.v1.ProposedJob.spec:type_name -> warren.job.v1.Spec
+	9,  // 5: warren.job.v1.ProposedJob.targets:type_name -> warren.job.v1.ProposedTarget
+	0,  // 6: warren.job.v1.ProposalService.Create:input_type -> warren.job.v1.CreateProposalRequest
+	3,  // 7: warren.job.v1.ProposalService.List:input_type -> warren.job.v1.ListProposalsRequest
+	5,  // 8: warren.job.v1.ProposalService.Get:input_type -> warren.job.v1.GetProposalRequest
+	6,  // 9: warren.job.v1.ProposalService.Approve:input_type -> warren.job.v1.ApproveProposalRequest
+	7,  // 10: warren.job.v1.ProposalService.Reject:input_type -> warren.job.v1.RejectProposalRequest
+	1,  // 11: warren.job.v1.ProposalService.Create:output_type -> warren.job.v1.Proposal
+	4,  // 12: warren.job.v1.ProposalService.List:output_type -> warren.job.v1.ListProposalsResponse
+	1,  // 13: warren.job.v1.ProposalService.Get:output_type -> warren.job.v1.Proposal
+	1,  // 14: warren.job.v1.ProposalService.Approve:output_type -> warren.job.v1.Proposal
+	1,  // 15: warren.job.v1.ProposalService.Reject:output_type -> warren.job.v1.Proposal
+	11, // [11:16] is the sub-list for method output_type
+	6,  // [6:11] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_proposal_proto_init() }
@@ -902,6 +924,7 @@ func file_warren_job_v1_proposal_proto_init() {
 		return
 	}
 	file_warren_job_v1_job_proto_init()
+	file_warren_job_v1_manifest_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
