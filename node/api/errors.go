@@ -12,6 +12,7 @@ import (
 
 	"warren/node/caller"
 	"warren/node/fault"
+	"warren/node/proposer"
 )
 
 // Rate limits for logging errors. Callers who may use the node share the first pair (per second,
@@ -67,7 +68,8 @@ func (e *Errors) Tell(ctx context.Context, call string, known bool, err error) e
 	return f
 }
 
-// interceptErrors is an rpc.Interceptor that passes handlers' errors through Tell.
+// interceptErrors is an rpc.Interceptor that passes handlers' errors through Tell. It marks the
+// error of a call that has committed something as partial.
 func (e *Errors) interceptErrors(ctx context.Context, procedure string, next func(context.Context) error) error {
-	return e.Tell(ctx, procedure, knownCaller, next(ctx))
+	return e.Tell(ctx, procedure, knownCaller, proposer.MarkPartial(ctx, next))
 }

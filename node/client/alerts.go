@@ -12,7 +12,7 @@ import (
 func OneAlert(found []*fleetv1.Alert, prefix string) (*fleetv1.Alert, error) {
 	switch {
 	case len(found) == 0:
-		return nil, fault.New(fault.NotFound, "no alert has the id %.40q", prefix).Try("warren alerts")
+		return nil, fault.New(fault.NotFound, "no alert has the id %.40q", prefix).Try("warren alerts").Says(fault.Gone)
 	case slices.ContainsFunc(found, func(a *fleetv1.Alert) bool { return a.GetId() != found[0].GetId() }):
 		return nil, fault.New(fault.Invalid, "the ids of %d alerts begin with %q", len(found), prefix).Try("more of the id")
 	}

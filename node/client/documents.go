@@ -95,13 +95,15 @@ func (c Checker) CheckReceivers(ctx context.Context, req *fleetv1.CheckReceivers
 }
 
 func joinReceiverErrors(list []*fleetv1.ReceiversError) error {
-	var parts []string
+	var parts, withoutLines []string
 	for _, e := range list {
 		text := e.GetMessage()
+		withoutLines = append(withoutLines, text)
 		if e.GetLine() > 0 {
 			text = fmt.Sprintf("line %d: %s", e.GetLine(), text)
 		}
 		parts = append(parts, text)
 	}
-	return fault.New(fault.Invalid, "%s", strings.Join(parts, "; ")).Try("warren alerts notify --help, which has an example and lists the keys")
+	return fault.New(fault.Invalid, "%s", strings.Join(parts, "; ")).Try("warren alerts notify --help, which has an example and lists the keys").
+		Says(fault.BadReceiver, strings.Join(withoutLines, "; "))
 }

@@ -28,7 +28,7 @@ func (l *Local) FindHost(ctx context.Context, name string) (*gatewayv1.FindHostR
 
 // NoHost returns the error for a name that matches no adopted host.
 func NoHost(name string) error {
-	return fault.New(fault.NotFound, "no adopted host %.80q in this mesh", name).Try("warren gateway hosts")
+	return fault.New(fault.NotFound, "no adopted host %.80q in this mesh", name).Try("warren gateway hosts").Says(fault.NoSuchName, name)
 }
 
 // Attach opens an extra byte stream within a session that another CLI command holds open.

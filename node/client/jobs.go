@@ -64,7 +64,7 @@ func ValidVariable(name string) bool { return job.ValidVariable(name) }
 // signature.
 func NeedsApproval(machines int) error {
 	return fault.New(fault.Denied, "a job for %d machines needs the signature of a second admin", machines).
-		Try("warren job create with the same arguments, which another admin then approves").Because("needs-approval")
+		Try("warren job create with the same arguments, which another admin then approves").Because("needs-approval").Says(fault.NeedsSecondAdmin, fmt.Sprint(machines))
 }
 
 // NewRunner returns a client that sends jobs to a member, and a function that closes it. Thousands

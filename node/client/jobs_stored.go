@@ -23,7 +23,7 @@ func OfFiring(r *jobv1.Result, since int64) bool {
 // NoApprovalNeeded returns the error for approving a job that is not waiting for approval.
 func NoApprovalNeeded(j *jobv1.Job) error {
 	if by := j.GetApprovedBy(); by != "" {
-		return fault.New(fault.Conflict, "%s has already approved job %.8s", by, j.GetId()).Try("warren job show %.8s", j.GetId())
+		return fault.New(fault.Conflict, "%s has already approved job %.8s", by, j.GetId()).Try("warren job show %.8s", j.GetId()).Says(fault.DoneAlready)
 	}
-	return fault.New(fault.Conflict, "job %.8s is not waiting for approval", j.GetId()).Try("warren job show %.8s", j.GetId())
+	return fault.New(fault.Conflict, "job %.8s is not waiting for approval", j.GetId()).Try("warren job show %.8s", j.GetId()).Says(fault.DoneAlready)
 }

@@ -111,8 +111,11 @@ func Transport(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, pr
 // Unanswered returns the error to show when no controller responded. last is the error from the
 // last controller that was tried.
 func Unanswered(last error) error {
+	code := fault.NoController
 	if last == nil {
 		last = errors.New("none is known")
+	} else if fault.Of(last).Reason != Unreached {
+		code = fault.InDoubt
 	}
 
 	var f *fault.Error
@@ -121,7 +124,7 @@ func Unanswered(last error) error {
 			last = errors.Unwrap(f.Err) // drop the controller's ID, which does not help the user
 		}
 	}
-	return fault.New(fault.Unavailable, "no controller answers: %w", last).Try("warren status").Because("no-controller")
+	return fault.New(fault.Unavailable, "no controller answers: %w", last).Try("warren status").Because("no-controller").Says(code)
 }
 
 // maxMessage bounds one message of a controller or a peer. It fits the whole state of a large mesh.

@@ -23,3 +23,16 @@ func TestUnansweredSaysTheCauseAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestUnansweredSaysWhetherTheRequestMayHaveArrived(t *testing.T) {
+	t.Parallel()
+	for last, want := range map[error]fault.Code{
+		nil: fault.NoController,
+		fault.New(fault.Unavailable, "connection refused").Because(Unreached): fault.NoController,
+		errors.New("the connection was reset"):                                fault.InDoubt,
+	} {
+		if got := fault.Of(Unanswered(last)).Said.Code; got != want {
+			t.Errorf("after %v the code is %s, want %s", last, got, want)
+		}
+	}
+}

@@ -194,7 +194,10 @@ func (l *Links) Do(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		if err != nil {
-			transportErr = err
+			// An attempt that may have arrived says more about the outcome than one that cannot have.
+			if transportErr == nil || fault.Of(err).Reason != client.Unreached {
+				transportErr = err
+			}
 			continue
 		}
 		if err := checkServed(res); err != nil {
@@ -212,10 +215,13 @@ func (l *Links) Do(r *http.Request) (*http.Response, error) {
 	l.mu.Lock()
 	l.lastUsed = identity.NodeID{}
 	l.mu.Unlock()
-	if refusal != nil {
-		return nil, refusal
+	switch {
+	case refusal == nil:
+		return nil, client.Unanswered(transportErr)
+	case transportErr != nil && fault.Of(transportErr).Reason != client.Unreached:
+		return nil, fault.Of(refusal).Says(fault.InDoubt) // another controller may have received it
 	}
-	return nil, client.Unanswered(transportErr)
+	return nil, refusal
 }
 
 // ErrInDoubt is the failure of a request that may have taken effect.
@@ -232,7 +238,7 @@ func Attempt(transport http.RoundTripper, r *http.Request) (*http.Response, erro
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	res, err := transport.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
 	if err != nil && connected.Load() {
-		return nil, fault.New(fault.Unavailable, "%w", ErrInDoubt).Try("again if it does not arrive")
+		return nil, fault.New(fault.Unavailable, "%w", ErrInDoubt).Try("again if it does not arrive").Says(fault.InDoubt)
 	}
 	return res, err
 }
@@ -270,13 +276,13 @@ func checkServed(res *http.Response) error {
 	switch {
 	case res.Header.Get(notReadyHeader) != "":
 		message, _, _ := strings.Cut(fault.Of(decodeRefusal(res)).Message, "; try: ")
-		return fault.New(fault.Unavailable, "%s", message).Try("again in a moment, then warren status on a controller")
+		return fault.New(fault.Unavailable, "%s", message).Try("again in a moment, then warren status on a controller").Says(fault.ControllerNotReady)
 	case res.Header.Get(ServedHeader) != "": // a route has handled it, even if with an error
 		return nil
 	case res.StatusCode == http.StatusNotFound: // an older controller lacks the route
 		return fault.New(fault.Unavailable, "the controllers run a version of warren that is too old for this").
-			Because(TooOld).Try("again once one of them is upgraded")
+			Because(TooOld).Try("again once one of them is upgraded").Says(fault.ControllersOutdated)
 	default:
-		return fault.New(fault.Unavailable, "no controller is ready to answer").Try("warren status")
+		return fault.New(fault.Unavailable, "no controller is ready to answer").Try("warren status").Says(fault.ControllerNotReady)
 	}
 }

@@ -58,6 +58,7 @@ type Error struct {
 	Reason  string // a stable word for programs, e.g. "expired"; often empty
 	ID      string // identifies the error in the log of the node that returned it; often empty
 	Said    Said   // message and hint as a code that the web console translates; often zero
+	Partial bool   // the call had committed a change before it failed
 	Err     error  // for errors.Is and As; Message has its text already
 }
 
@@ -125,7 +126,8 @@ func Of(err error) *Error {
 		hint = firstNonEmpty(hint, f.Hint)
 		reason = firstNonEmpty(reason, f.Reason)
 		id = firstNonEmpty(id, f.ID)
-		if translatable.Code == "" {
+		out.Partial = out.Partial || f.Partial
+		if translatable.Code == "" || f.Said.Code == InDoubt { // no outer code may hide a doubt
 			translatable = f.Said
 		}
 	}

@@ -38,7 +38,9 @@ func Wire(err error) error {
 }
 
 func (e *Error) wireDetail() *warrenv1.Fault {
-	return &warrenv1.Fault{Kind: e.Kind.String(), Hint: validUTF8(e.Hint), Reason: validUTF8(e.Reason), Id: validUTF8(e.ID), Said: e.Said.Wire()}
+	return &warrenv1.Fault{
+		Kind: e.Kind.String(), Hint: validUTF8(e.Hint), Reason: validUTF8(e.Reason), Id: validUTF8(e.ID), Said: e.Said.Wire(), Partial: e.Partial,
+	}
 }
 
 func (e *Error) readDetail(f *warrenv1.Fault) {
@@ -48,6 +50,7 @@ func (e *Error) readDetail(f *warrenv1.Fault) {
 	e.Hint = f.GetHint()
 	e.Reason = f.GetReason()
 	e.ID = f.GetId()
+	e.Partial = f.GetPartial()
 	e.Said = Said{Code(f.GetSaid().GetCode()), f.GetSaid().GetArgs()}
 }
 

@@ -118,6 +118,10 @@ func TestWhatIsSaidCrosses(t *testing.T) {
 			}
 		}
 	}
+	doubtful := New(Unavailable, "it was not made: %w", New(Unavailable, "late").Says(InDoubt)).Says(ApprovalIncomplete)
+	if got := Of(Wire(doubtful)).Said.Code; got != InDoubt {
+		t.Errorf("the code %s hides a doubt", got)
+	}
 	if got := New(Denied, "x").Said.Wire(); got != nil {
 		t.Errorf("nothing said crosses as %v", got)
 	}

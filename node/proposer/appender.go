@@ -114,7 +114,7 @@ func (a *Appender) commitBatch(ctx context.Context, batch []*appendRequest) {
 		_, err = a.replica.Propose(retryCtx, &warrenv1.EntriesAppended{Entries: entries})
 		if errors.Is(err, state.ErrStale) { // another controller, or an admin, was first
 			if !backoff.Wait(retryCtx) {
-				err = fault.New(fault.Unavailable, "too many changes at once").Try("again")
+				err = fault.New(fault.Unavailable, "too many changes at once").Try("again").Says(fault.TooManyChanges)
 				break
 			}
 			continue

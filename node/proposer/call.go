@@ -34,7 +34,7 @@ func callController(ctx context.Context, call func(context.Context) error) error
 		return fault.New(fault.Unavailable, "there was not enough time to reach one").Because(client.Unreached)
 	}
 	return fault.New(fault.Unavailable, "a controller was asked, but did not answer in time").
-		Try("check whether it took effect, then again if needed").Because("late")
+		Try("check whether it took effect, then again if needed").Because("late").Says(fault.InDoubt)
 }
 
 // isKeyRefused reports whether err is a TLS alert that rejects this machine's key, as from a

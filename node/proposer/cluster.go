@@ -77,6 +77,7 @@ func (c *Cluster) Propose(ctx context.Context, body proto.Message) (uint64, erro
 	if err != nil {
 		return revision, restoreSentinel(err)
 	}
+	noteCommit(ctx)
 
 	// Wait for the local replica to apply the command, which takes a follower up to 100 ms. Rows of
 	// the component register need no wait, since their readers call Current first.
@@ -194,7 +195,7 @@ func noLeaderError(last error) error {
 	if fault.Of(last).Reason == "no-leader" { // the error already says so
 		return last
 	}
-	return fault.New(fault.Unavailable, "no controller leads at the moment: %w", last).Try("again in a moment").Because("no-leader")
+	return fault.New(fault.Unavailable, "no controller leads at the moment: %w", last).Try("again in a moment").Because("no-leader").Says(fault.NoLeader)
 }
 
 // leaderCandidates returns only the leader if it is known, and otherwise all controllers.

@@ -16,22 +16,23 @@ type refusal struct {
 	reason string // machine-readable; set by fault.Error.Because
 	kind   fault.Kind
 	hint   string // what the user should try next; set by fault.Error.Try
+	code   fault.Code
 }
 
 func knownRefusals() []refusal {
 	return []refusal{
-		{state.ErrFounded, "founded", fault.Conflict, ""},
-		{state.ErrStale, "stale", fault.Conflict, "again"},
-		{state.ErrUsed, "used", fault.Denied, "a new invite"},
-		{state.ErrExpired, "expired", fault.Denied, "a new invite, or warren doctor to compare the clocks"},
-		{state.ErrRevoked, "revoked", fault.Denied, ""},
-		{state.ErrUnknown, "unknown", fault.NotFound, ""},
-		{state.ErrDenied, "denied", fault.Denied, ""},
-		{state.ErrEarly, "early", fault.Unavailable, "the same once every controller runs this version"},
-		{state.ErrInvalid, "invalid", fault.Invalid, ""},
-		{state.ErrTaken, "taken", fault.Conflict, "another name"},
-		{state.ErrFull, "full", fault.Conflict, "revoke or decide what is open"},
-		{state.ErrOften, "often", fault.Conflict, "again in an hour, or one link for several machines: --uses N"},
+		{state.ErrFounded, "founded", fault.Conflict, "", fault.DoneAlready},
+		{state.ErrStale, "stale", fault.Conflict, "again", fault.ChangedSinceShown},
+		{state.ErrUsed, "used", fault.Denied, "a new invite", fault.InviteOver},
+		{state.ErrExpired, "expired", fault.Denied, "a new invite, or warren doctor to compare the clocks", fault.InviteOver},
+		{state.ErrRevoked, "revoked", fault.Denied, "", ""},
+		{state.ErrUnknown, "unknown", fault.NotFound, "", fault.Gone},
+		{state.ErrDenied, "denied", fault.Denied, "", ""},
+		{state.ErrEarly, "early", fault.Unavailable, "the same once every controller runs this version", fault.ControllersOutdated},
+		{state.ErrInvalid, "invalid", fault.Invalid, "", ""},
+		{state.ErrTaken, "taken", fault.Conflict, "another name", fault.NameReserved},
+		{state.ErrFull, "full", fault.Conflict, "revoke or decide what is open", fault.NoRoom},
+		{state.ErrOften, "often", fault.Conflict, "again in an hour, or one link for several machines: --uses N", fault.TooManyInvites},
 	}
 }
 
@@ -48,7 +49,7 @@ func Fault(err error) error {
 
 	for _, r := range knownRefusals() {
 		if errors.Is(err, r.err) {
-			out := fault.New(r.kind, "%w", err).Because(r.reason)
+			out := fault.New(r.kind, "%w", err).Because(r.reason).Says(r.code)
 			if r.hint != "" {
 				out = out.Try("%s", r.hint)
 			}
@@ -58,16 +59,16 @@ func Fault(err error) error {
 
 	switch {
 	case errors.Is(err, store.ErrUnknownOutcome):
-		return withCause(fault.New(fault.Unavailable, "the outcome is not known").Try("check whether it took effect, then again if needed"), err)
+		return withCause(fault.New(fault.Unavailable, "the outcome is not known").Try("check whether it took effect, then again if needed").Says(fault.InDoubt), err)
 	case errors.Is(err, store.ErrDisk):
 		detail := ""
 		if system := syscall.Errno(0); errors.As(err, &system) {
 			detail = ": " + system.Error()
 		}
 		return withCause(fault.New(fault.Unavailable, "no controller leads at the moment, and this one's disk cannot be written to%s", detail).
-			Try("free some space on the controllers").Because("no-leader"), err)
+			Try("free some space on the controllers").Because("no-leader").Says(fault.ControllerDisk), err)
 	case errors.Is(err, store.ErrNoLeader), errors.Is(err, store.ErrNotLeader), errors.Is(err, store.ErrStopped):
-		return withCause(fault.New(fault.Unavailable, "no controller leads at the moment").Try("again in a moment").Because("no-leader"), err)
+		return withCause(fault.New(fault.Unavailable, "no controller leads at the moment").Try("again in a moment").Because("no-leader").Says(fault.NoLeader), err)
 	}
 	return err
 }

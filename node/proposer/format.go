@@ -48,7 +48,7 @@ func (c *Cluster) raiseUnlessOutdated(ctx context.Context, wanted uint32) error 
 	if c.Store.State().Snapshot().Format() < wanted && c.HasOutdatedMembers != nil && c.HasOutdatedMembers() {
 		// The message has no names, since the caller may not see every customer's machines.
 		return withCause(fault.New(fault.Unavailable, "this can be done once every machine has warren %s or later", command.PreviousRelease).
-			Because("early").Try("warren status on an admin's machine, which names those to update"), state.ErrEarly)
+			Because("early").Try("warren status on an admin's machine, which names those to update").Says(fault.MembersOutdated), state.ErrEarly)
 	}
 	return c.RaiseFormat(ctx, wanted)
 }
@@ -65,7 +65,7 @@ func (c *Cluster) RaiseFormat(ctx context.Context, wanted uint32) error {
 		if progress, _ := c.fetchProgress(ctx, v.Node); progress.GetFormat() < wanted { // without a response it is 0
 			d, _ := snapshot.Log().Device(v.Node)
 			return withCause(fault.New(fault.Unavailable, "this can be done once every controller has this version of warren, but %s is down, is being updated or runs an older one", d.Name).
-				Because("early").Try("upgrade %s, or again in a few minutes", d.Name), state.ErrEarly)
+				Because("early").Try("upgrade %s, or again in a few minutes", d.Name).Says(fault.ControllersOutdated), state.ErrEarly)
 		}
 	}
 

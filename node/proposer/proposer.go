@@ -113,7 +113,7 @@ func (l Local) awaitCaughtUp(ctx context.Context) error {
 	case <-l.Founded:
 		return nil
 	case <-ctx.Done():
-		return fault.New(fault.Unavailable, "this controller does not hold its mesh yet").Because("no-leader")
+		return fault.New(fault.Unavailable, "this controller does not hold its mesh yet").Because("no-leader").Says(fault.ControllerNotReady)
 	}
 }
 
@@ -192,6 +192,10 @@ func (r Remote) Propose(ctx context.Context, body proto.Message) (uint64, error)
 		if !isHeldBack || fault.Of(err).Reason == AwaitingMembers || ctx.Err() != nil {
 			break
 		}
+	}
+
+	if err == nil {
+		noteCommit(ctx)
 	}
 	return revision, restoreSentinel(err)
 }
@@ -279,7 +283,8 @@ func (r Remote) callAnyWithin(ctx context.Context, limit time.Duration, call fun
 			// A request that was sent but timed out may have taken effect. Keep its reason "late",
 			// and add to the message that there was no leader before.
 			if noLeader != nil && err != nil && fault.Of(err).Reason == "late" {
-				return fault.New(fault.Unavailable, "%s; the last attempt got no answer in time", noLeader.Error()).Try("%s", fault.Of(err).Hint).Because("late")
+				return fault.New(fault.Unavailable, "%s; the last attempt got no answer in time", noLeader.Error()).Try("%s", fault.Of(err).Hint).Because("late").
+					Says(fault.InDoubt)
 			}
 			if !isRetryable(err) {
 				return err

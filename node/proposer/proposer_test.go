@@ -1,6 +1,7 @@
 package proposer_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -166,6 +167,27 @@ func readable(t *testing.T, err error) {
 	for _, word := range []string{"context deadline", "dial tcp", "http", "EOF", "unavailable:", "outcome unknown", "no leader"} {
 		if strings.Contains(err.Error(), word) {
 			t.Errorf("that is no message for people (%q): %v", word, err)
+		}
+	}
+}
+
+func TestAnErrorAfterACommitIsPartial(t *testing.T) {
+	t.Parallel()
+	r := remote(t, serve(t, &controller{answers: []error{nil, state.ErrTaken}}).controller())
+	proposeTwice := func(ctx context.Context) error {
+		first := proposer.MarkPartial(ctx, func(ctx context.Context) error {
+			_, err := r.Propose(ctx, some)
+			return err
+		})
+		_, second := r.Propose(ctx, some)
+		return cmp.Or(first, second)
+	}
+
+	// The controller accepts only the very first command.
+	for _, want := range []bool{true, false} {
+		err := proposer.MarkPartial(waittest.Context(t), proposeTwice)
+		if got := fault.Of(fault.Wire(err)); !errors.Is(err, state.ErrTaken) || got.Partial != want {
+			t.Errorf("the error is %+v, want one that is partial: %t", got, want)
 		}
 	}
 }

@@ -58,7 +58,8 @@ func (c *Cluster) AddVoterHere(ctx context.Context, node identity.NodeID) (int, 
 		return 0, err
 	}
 	if log := c.Store.State().Log(); !log.IsController(node) {
-		return 0, fault.New(fault.Conflict, "%s is not entitled to be a controller", nameOf(log, node)).Because("no-controller")
+		return 0, fault.New(fault.Conflict, "%s is not entitled to be a controller", nameOf(log, node)).Because("no-controller").
+			Says(fault.NotAController, nameOf(log, node))
 	}
 	if err := c.awaitCompatible(ctx, node); err != nil {
 		return 0, err
@@ -79,7 +80,7 @@ func (c *Cluster) AddVoterHere(ctx context.Context, node identity.NodeID) (int, 
 func (c *Cluster) unresponsiveError(node identity.NodeID, err error) error {
 	name := nameOf(c.Store.State().Log(), node)
 	return fault.New(fault.Unavailable, "%s is offline, or does not answer the leader: %w", name, err).Because("silent").
-		Try("warren up on %s; the other controllers must be able to reach it", name)
+		Try("warren up on %s; the other controllers must be able to reach it", name).Says(fault.MachineSilent, name)
 }
 
 // awaitCompatible waits up to the timeout Patience for a controller to respond, and checks its
@@ -106,7 +107,7 @@ func (c *Cluster) checkFormat(node identity.NodeID, progress *warrenv1.StandingR
 		return nil
 	}
 	return fault.New(fault.Conflict, "%s runs a version of warren that is too old for this mesh", nameOf(view.Log(), node)).
-		Because("format").Try("upgrade %s to the version of the other controllers", nameOf(view.Log(), node))
+		Because("format").Try("upgrade %s to the version of the other controllers", nameOf(view.Log(), node)).Says(fault.ControllersOutdated)
 }
 
 func nameOf(log *trust.Log, node identity.NodeID) string {
@@ -167,7 +168,7 @@ func (c *Cluster) RemoveControllerHere(ctx context.Context, node identity.NodeID
 // LastVoter returns the error for an attempt to remove the only voter from the cluster.
 func LastVoter(name string) error {
 	return fault.New(fault.Conflict, "%s is the only voter", name).Because("last-voter").
-		Try("warren controllers add NODE first")
+		Try("warren controllers add NODE first").Says(fault.LastVoter, name)
 }
 
 // checkQuorum returns an error unless a majority of the remaining voters responds. name is the
@@ -196,7 +197,7 @@ func (c *Cluster) checkQuorum(ctx context.Context, name string, remaining []iden
 	}
 	slices.Sort(offline)
 	return fault.New(fault.Conflict, "without %s there would be no majority: of the %d voters left, %v do not answer", name, len(remaining), offline).
-		Because("majority").Try("warren controllers remove %s first", offline[0])
+		Because("majority").Try("warren controllers remove %s first", offline[0]).Says(fault.NoMajority, name, offline[0])
 }
 
 // Reconcile makes the cluster's membership match the trust log, on the leader. It adds new
