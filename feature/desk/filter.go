@@ -2,12 +2,12 @@ package desk
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"time"
 
 	deskv1 "warren/api/warren/desk/v1"
 	"warren/feature/desk/ticket"
+	"warren/internal/fold"
 )
 
 // filter selects the tickets that a ListTicketsRequest asks for.
@@ -22,7 +22,7 @@ type filter struct {
 }
 
 func newFilter(req *deskv1.ListTicketsRequest, now time.Time) filter {
-	return filter{req: req, now: now.UnixMilli(), words: strings.Fields(strings.ToLower(req.GetSearch())), idPrefix: ticket.NormalizeID(req.GetSearch())}
+	return filter{req: req, now: now.UnixMilli(), words: fold.Words(req.GetSearch()), idPrefix: ticket.NormalizeID(req.GetSearch())}
 }
 
 // matches reports whether t meets all conditions of the request, except the one that
@@ -43,8 +43,7 @@ func (f filter) matchesSearch(t *deskv1.Ticket) bool {
 	if strings.HasPrefix(t.GetId(), f.idPrefix) {
 		return true
 	}
-	title := strings.ToLower(t.GetOpening().GetTitle())
-	return !slices.ContainsFunc(f.words, func(word string) bool { return !strings.Contains(title, word) })
+	return fold.HasAll(t.GetOpening().GetTitle(), f.words)
 }
 
 func (f filter) matchesDeadline(deadline int64) bool {

@@ -56,6 +56,7 @@ func TestFiltersAndCounts(t *testing.T) {
 		for req, want := range map[*deskv1.ListTicketsRequest]string{
 			{Limit: 1}:                            "3 2 1 Printer jams",
 			{Search: " PRINTER  bÜro ", Limit: 1}: "1 1 0 Büro: no printer",
+			{Search: "buro"}:                      "1 1 0 Büro: no printer",
 			{Search: "printer toner"}:             "0 0 0",
 			{Search: late[:9]}:                    "1 1 1 Printer jams",
 			{Search: strings.ToLower(late[2:9])}:  "1 1 1 Printer jams",

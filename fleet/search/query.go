@@ -13,6 +13,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/fold"
 	"warren/internal/rpc"
 	"warren/mesh/identity"
 )
@@ -180,7 +181,7 @@ func textMatcher(text string) func(*Device) bool {
 		if inGroup := GroupMatcher(word); inGroup != nil {
 			groups = append(groups, inGroup)
 		} else {
-			words = append(words, strings.ToLower(word))
+			words = append(words, fold.Words(word)...)
 		}
 	}
 
@@ -264,12 +265,12 @@ func occursIn(word string, texts ...string) bool {
 	return false
 }
 
-// containsFold reports whether text contains a lower-case word, ignoring case. It does not allocate
-// unless the word starts with a letter outside ASCII.
+// containsFold reports whether text contains a folded word. It does not allocate for text in ASCII.
 func containsFold(text, word string) bool {
-	if word[0] >= utf8.RuneSelf {
-		return strings.Contains(strings.ToLower(text), word)
+	if strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return fold.HasAll(text, []string{word})
 	}
+
 	const caseBit = 'a' - 'A'
 	for i := range len(text) - len(word) + 1 {
 		if text[i]|caseBit == word[0]|caseBit && strings.EqualFold(text[i:i+len(word)], word) {

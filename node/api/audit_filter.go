@@ -14,6 +14,7 @@ import (
 	"warren/consensus/document"
 	"warren/consensus/invite"
 	"warren/consensus/trust"
+	"warren/internal/fold"
 	"warren/mesh/identity"
 	"warren/node/directory"
 	"warren/node/fault"
@@ -40,7 +41,7 @@ type auditFilter struct {
 	customerLabels map[string]string
 	// secretCustomer returns the customer that a secret has now.
 	secretCustomer func(name string) string
-	// words are those of a search, in lower case.
+	// words are those of a search, folded.
 	words []string
 }
 
@@ -69,11 +70,11 @@ func (m *Member) auditFilter(ctx context.Context, req *warrenv1.ListAuditRequest
 
 // newAuditFilter returns a filter for the person and the machine in req, which it looks up in log.
 func newAuditFilter(log trust.Shown, req *warrenv1.ListAuditRequest) (*auditFilter, error) {
-	f := &auditFilter{log: log, customerLabels: map[string]string{}, words: strings.Fields(strings.ToLower(req.GetSearch()))}
+	f := &auditFilter{log: log, customerLabels: map[string]string{}, words: fold.Words(req.GetSearch())}
 	if name := req.GetPerson(); name != "" {
 		t, ok := f.log.TechnicianByName(name)
 		if !ok {
-			return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", name).Try("warren technicians")
+			return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", name).Try("warren technicians").Says(fault.NoSuchName, name)
 		}
 		f.person = t.Name
 	}
@@ -164,8 +165,7 @@ func (f *auditFilter) hasWords(r *warrenv1.AuditRecord) bool {
 	for _, v := range slices.Concat(r.GetBefore(), r.GetAfter()) {
 		parts = append(parts, v.GetName(), v.GetValue())
 	}
-	text := strings.ToLower(strings.Join(parts, "\n"))
-	return !slices.ContainsFunc(f.words, func(word string) bool { return !strings.Contains(text, word) })
+	return fold.HasAll(strings.Join(parts, "\n"), f.words)
 }
 
 func (f *auditFilter) isPerson(p *warrenv1.AuditParty) bool {

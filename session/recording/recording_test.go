@@ -239,6 +239,17 @@ func TestSearch(t *testing.T) {
 	}
 }
 
+func TestAMatchIsAtTheMomentWhenItsTextAppears(t *testing.T) {
+	s := NewSearch("  PRUFEN  sie ")
+	s.Add(Event{1000, session.EventOutput, []byte("start\r\nBitte prü")})
+	s.Add(Event{2000, session.EventOutput, []byte("fen   Sie: ")})
+	s.Add(Event{3000, session.EventOutput, []byte("j")})
+	s.Add(Event{60_000, session.EventOutput, []byte("\r\n\x1b[2J")})
+	if got := s.Matches(); len(got) != 1 || got[0].GetMillis() != 2000 || got[0].GetLine() != "Bitte prüfen   Sie: j" {
+		t.Errorf("it finds %v", got)
+	}
+}
+
 func TestMarks(t *testing.T) {
 	id := newID(time.UnixMilli(1_800_000_000_123))
 	if got := Started(id).UnixMilli(); got != 1_800_000_000_123 {

@@ -67,6 +67,15 @@ func (l *Lines) End() {
 	l.cursor = 0
 }
 
+// Unfinished returns the current line if Line has not been called with it as it is now. The slice is
+// valid until the next call of Add.
+func (l *Lines) Unfinished() []byte {
+	if !l.changed {
+		return nil
+	}
+	return l.line
+}
+
 // emitLine passes a changed line to Line. It omits trailing spaces after the cursor, which an
 // editor writes to erase text.
 func (l *Lines) emitLine() {

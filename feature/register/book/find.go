@@ -123,7 +123,7 @@ func FindAmong(candidates iter.Seq[*Row], table, name string) (*Row, error) {
 	switch len(found) {
 	case 0:
 		return nil, fault.New(fault.NotFound, "there is no %.100q among the %s", name, cmp.Or(table, "rows of the register")).
-			Try("warren register search WORD")
+			Try("warren register search WORD").Says(fault.NoSuchName, name)
 	case 1:
 		return found[0], nil
 	}
@@ -134,7 +134,8 @@ func FindAmong(candidates iter.Seq[*Row], table, name string) (*Row, error) {
 		details = slices.DeleteFunc(details, func(s string) bool { return s == "" })
 		choices = append(choices, r.ID.String()+" ("+strings.Join(details, ", ")+")")
 	}
-	return nil, fault.New(fault.Invalid, "%.100q names %d rows", name, len(found)).Try("one of their IDs: %s", strings.Join(choices, ", "))
+	return nil, fault.New(fault.Invalid, "%.100q names %d rows", name, len(found)).Try("one of their IDs: %s", strings.Join(choices, ", ")).
+		Says(fault.AmbiguousName, name)
 }
 
 // FindLink returns the row that name identifies as the target of the link field f in a customer's

@@ -80,7 +80,7 @@ func (b *Book) fieldFilter(q Query, key, text string) (func(*Row) bool, error) {
 
 	want, err := f.Parse(text)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "%.60q does not fit the field %s: %w", text, key, err)
+		return nil, fault.New(fault.Invalid, "%.60q does not fit the field %s: %w", text, key, err).Says(fault.BadValue, text)
 	}
 	want = Fold(want)
 	return func(r *Row) bool { return foldsTo(r.Get(key), want) || key == "kind" && foldsTo(r.Kind(), want) }, nil

@@ -3,18 +3,14 @@ package book
 import (
 	"bytes"
 	"slices"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
-	"golang.org/x/text/unicode/norm"
+	"warren/internal/fold"
 )
 
 // searchFilter returns a filter for the rows that contain every word of text, or nil if text has no
 // words. The filter reuses a buffer, so only one goroutine may call it.
 func (b *Book) searchFilter(text string) func(*Row) bool {
-	plainText, _ := appendPlain(nil, Clean(text), false)
-	words := bytes.Fields(plainText)
+	words := bytes.Fields(fold.Append(nil, Clean(text)))
 	if len(words) == 0 {
 		return nil
 	}
@@ -33,86 +29,14 @@ func (b *Book) appendSearchable(out []byte, r *Row) []byte {
 			text = b.DisplayValue(r, key)
 		}
 		if key != "device" {
-			out = appendSpellings(out, text)
+			out = fold.AppendSpellings(out, text)
 		}
 	}
 
 	if f := r.Facts; f != nil {
 		for _, text := range []string{f.GetName(), f.GetSerial(), f.GetManufacturer(), f.GetModel(), f.GetOs(), f.GetHolder(), f.GetSite()} {
-			out = appendSpellings(out, text)
+			out = fold.AppendSpellings(out, text)
 		}
 	}
 	return out
-}
-
-// appendSpellings appends one line for each plain spelling of a text. For example, "München" gives
-// "munchen" and "muenchen".
-func appendSpellings(out []byte, text string) []byte {
-	out, hasUmlaut := appendPlain(out, text, false)
-	if hasUmlaut {
-		out, _ = appendPlain(append(out, '\n'), text, true)
-	}
-	return append(out, '\n')
-}
-
-// appendPlain appends text in lower case and without diacritics, and reports whether text has an
-// umlaut. If expandUmlauts is set, ä becomes ae instead of a, and likewise for ö and ü.
-func appendPlain(out []byte, text string, expandUmlauts bool) (_ []byte, hasUmlaut bool) {
-	for i, r := range text {
-		if r < utf8.RuneSelf {
-			if 'A' <= r && r <= 'Z' {
-				r += 'a' - 'A'
-			}
-			out = append(out, byte(r))
-			continue
-		}
-
-		out = appendBaseLetter(out, r, norm.NFD.PropertiesString(text[i:]).Decomposition())
-		if strings.ContainsRune("äöüÄÖÜ", r) {
-			hasUmlaut = true
-			if expandUmlauts {
-				out = append(out, 'e')
-			}
-		}
-	}
-	return out, hasUmlaut
-}
-
-// appendBaseLetter appends r in lower case and without its accents. decomposed is the canonical
-// decomposition of r, if it has one. The marks of scripts such as Japanese and Devanagari stay,
-// because they make different letters.
-func appendBaseLetter(out []byte, r rune, decomposed []byte) []byte {
-	// Accents are the characters of the Unicode block Combining Diacritical Marks.
-	isAccent := func(r rune) bool { return r >= 0x300 && r <= 0x36f }
-	if last, _ := utf8.DecodeLastRune(decomposed); isAccent(last) {
-		r, _ = utf8.DecodeRune(decomposed)
-	}
-	if isAccent(r) {
-		return out
-	}
-
-	// Unicode does not decompose these letters.
-	switch r = unicode.ToLower(r); r {
-	case 'ß':
-		return append(out, "ss"...)
-	case 'æ':
-		return append(out, "ae"...)
-	case 'œ':
-		return append(out, "oe"...)
-	case 'þ':
-		return append(out, "th"...)
-	case 'đ', 'ð':
-		r = 'd'
-	case 'ħ':
-		r = 'h'
-	case 'ı':
-		r = 'i'
-	case 'ł':
-		r = 'l'
-	case 'ø':
-		r = 'o'
-	case 'ς':
-		r = 'σ'
-	}
-	return utf8.AppendRune(out, r)
 }
