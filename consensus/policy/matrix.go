@@ -49,7 +49,7 @@ func (l Level) asGrant() Grant {
 // exactLevel returns the level that a grant gives to one named technician. It returns NoAccess if
 // the grant says anything else, in which case a form must not edit it.
 func (g *Grant) exactLevel() Level {
-	if !g.isSimple() || g.Register != NoRows || g.Record != RecordNothing || g.Block || g.NoticeOptional {
+	if !g.isSimple() || g.Register != NoRows || g.Record == RecordRequired || g.Block || g.NoticeOptional {
 		return NoAccess
 	}
 
@@ -118,9 +118,10 @@ type Cell struct {
 	Technician string
 	// Customer is a code, or empty for "*", which is every machine of every customer.
 	Customer string
-	// Level and Until can be changed with SetCells. A zero Until means no end.
-	Level Level
-	Until time.Time
+	// Level, Until and Recorded can be changed with SetCells. A zero Until means no end.
+	Level    Level
+	Until    time.Time
+	Recorded bool
 	// Register is the access to the customer's rows in the register, which ends at RegisterUntil.
 	Register      Access
 	RegisterUntil time.Time
@@ -239,12 +240,15 @@ func (p *Policy) fillCell(c Cell, grants []int) Cell {
 	accessGrant := -1
 	for _, i := range grants {
 		g := &p.Grants[i]
-		if l := g.exactLevel(); l > c.Level && slices.ContainsFunc(g.Dst, c.dstSelector().sameAs) {
+		namesCell := slices.ContainsFunc(g.Dst, c.dstSelector().sameAs)
+		isRecorded := g.Record == RecordIfPossible
+		if l := g.exactLevel(); namesCell && l > NoAccess && (l > c.Level || l == c.Level && isRecorded) {
 			levelGrant = i
 			c.Level = l
 			c.Until = g.Until
+			c.Recorded = isRecorded
 		}
-		if a := g.exactAccess(); a > c.Register && slices.ContainsFunc(g.Dst, c.dstSelector().sameAs) {
+		if a := g.exactAccess(); a > c.Register && namesCell {
 			accessGrant = i
 			c.Register = a
 			c.RegisterUntil = g.Until
@@ -292,10 +296,23 @@ func (c Cell) writeGrants(root *hujson.Object, parsed map[hujson.ValueTrimmed]*G
 
 	g := c.Level.asGrant()
 	g.Until = c.Until
+	if c.Recorded {
+		g.Record = RecordIfPossible
+	}
 	if err := c.replaceGrants(root, parsed, g, func(g *Grant) uint8 { return uint8(g.exactLevel()) }); err != nil {
 		return err
 	}
 	return c.replaceGrants(root, parsed, Grant{Register: c.Register, Period: Period{Until: c.RegisterUntil}}, func(g *Grant) uint8 { return uint8(g.exactAccess()) })
+}
+
+// strongestRank returns the highest rank among the technician's grants that name the cell.
+func (c Cell) strongestRank(parsed map[hujson.ValueTrimmed]*Grant, rank func(*Grant) uint8) (strongest uint8) {
+	for _, g := range parsed {
+		if g != nil && rank(g) > strongest && g.Src[0].Name == c.Technician && slices.ContainsFunc(g.Dst, c.dstSelector().sameAs) {
+			strongest = rank(g)
+		}
+	}
+	return strongest
 }
 
 // replaceGrants replaces the cell's grants of one kind with g. rank returns the level or access of
@@ -305,15 +322,19 @@ func (c Cell) replaceGrants(root *hujson.Object, parsed map[hujson.ValueTrimmed]
 	g.Dst = []Selector{c.dstSelector()}
 
 	// Take the customer out of the technician's grants of this kind, and drop those left empty. One
-	// grant with the wanted rank and end is spared, and its "dst" is reused.
+	// grant with the wanted rank, end and recording is spared, and its "dst" is reused.
 	var reusedDst *hujson.Array
+	strongest := c.strongestRank(parsed, rank)
 	dropElements(asList(valueOf(root, "grants")), func(v hujson.ValueTrimmed) bool {
 		old := parsed[v]
 		dst := asList(valueOf(asObject(v), "dst"))
 		if rank(old) == 0 || old.Src[0].Name != c.Technician {
 			return false
 		}
-		if rank(old) == rank(&g) && old.Until.Equal(g.Until) && reusedDst == nil {
+		if old.Record == RecordIfPossible && rank(old) < strongest {
+			return false // it is among the cell's Others, and goes on recording
+		}
+		if rank(old) == rank(&g) && old.Until.Equal(g.Until) && old.Record == g.Record && reusedDst == nil {
 			reusedDst = dst
 			return false
 		}

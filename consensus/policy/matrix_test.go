@@ -72,6 +72,29 @@ func TestTheMatrixEditsItsOwnGrantsAndShowsTheOthers(t *testing.T) {
 	}
 }
 
+func TestACellKeepsItsRecording(t *testing.T) {
+	text := []byte(`{"customers": {"acme": {}, "bolt": {}}, "grants": [
+		{"src": ["anna"], "dst": ["customer:acme"], "verbs": ["shell", "view", "control", "ping"], "record": true},
+		{"src": ["anna"], "dst": ["customer:bolt"], "verbs": ["*"], "users": ["*", "root"]},
+		{"src": ["anna"], "dst": ["customer:bolt"], "verbs": ["view", "ping"], "consent": true, "record": true},
+	]}`)
+	read := func() []policy.Cell { return parse(t, string(text)).Cells(readMembers(t, providerMembers)) }
+	acme := read()[0]
+	if acme.Level != policy.Support || !acme.Recorded || len(acme.Others) > 0 {
+		t.Fatalf("the recorded grant is shown as %+v", acme)
+	}
+
+	bolt := read()[1]
+	acme.Level, bolt.Level = policy.Full, policy.Support
+	text, err := policy.SetCells(text, acme, bolt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := read(); got[0].Level != policy.Full || !got[0].Recorded || got[1].Recorded || len(got[1].Others) != 1 {
+		t.Errorf("with other levels the cells are %+v in\n%s", got, text)
+	}
+}
+
 // Whoever has a verb on a machine has a level or another grant in its customer's cell, or on "*".
 func TestTheMatrixHidesNoRight(t *testing.T) {
 	for seed := range uint64(300) {

@@ -21,7 +21,7 @@ func (s meaningService) Matrix(ctx context.Context, req *warrenv1.MatrixRequest)
 	m := memberOf(ctx)
 	current := m.shownPolicy(ctx)
 	if current.rules == nil {
-		return nil, fault.New(fault.Unavailable, "%s", noPolicyReason(current.err)).Try("warren doctor")
+		return nil, fault.New(fault.Unavailable, "%s", noPolicyReason(current.err)).Try("warren doctor").Says(fault.PolicyUnreadable)
 	}
 
 	out := &warrenv1.MatrixResponse{Revision: current.revision}
@@ -40,6 +40,7 @@ func (s meaningService) Matrix(ctx context.Context, req *warrenv1.MatrixRequest)
 	for _, c := range current.rules.Cells(current.members, current.sources()...) {
 		// max turns the zero time, which means no end, into 0.
 		cell := &warrenv1.MatrixCell{Technician: c.Technician, Customer: c.Customer, Level: uint32(c.Level), Until: max(0, c.Until.UnixMilli())}
+		cell.Recorded = c.Recorded
 		cell.Register = uint32(c.Register)
 		cell.RegisterUntil = max(0, c.RegisterUntil.UnixMilli())
 
@@ -90,6 +91,7 @@ func (m *Member) withCells(ctx context.Context, current shownPolicy, changes []*
 		// An oversized value is clamped to the first invalid one, so that the conversion cannot
 		// wrap round to a valid one.
 		cell := policy.Cell{Technician: c.GetTechnician(), Level: policy.Level(min(c.GetLevel(), uint32(policy.Full)+1))}
+		cell.Recorded = c.GetRecorded()
 		cell.Register = policy.Access(min(c.GetRegister(), uint32(policy.WriteRows)+1))
 
 		const noStart = 0
@@ -117,14 +119,14 @@ func (m *Member) withCells(ctx context.Context, current shownPolicy, changes []*
 
 	text, err := policy.SetCells(current.text, cells...)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "%w", err)
+		return nil, fault.New(fault.Invalid, "%w", err).Says(fault.PolicyMistake, err.Error())
 	}
 	return text, nil
 }
 
 func (s shownPolicy) requireTechnician(name string) error {
 	if t, ok := s.log.TechnicianByName(name); !ok || t.Revoked {
-		return fault.New(fault.NotFound, "no technician %q in this mesh", name).Try("warren technicians")
+		return fault.New(fault.NotFound, "no technician %q in this mesh", name).Try("warren technicians").Says(fault.NoSuchName, name)
 	}
 	return nil
 }
@@ -142,9 +144,9 @@ func periodOf(from, until int64) (p policy.Period, _ error) {
 	p.Until = time.UnixMilli(until).UTC().Truncate(time.Second)
 	switch {
 	case !p.Until.After(time.Now()):
-		return p, fault.New(fault.Invalid, "the grant would end on %s, which has passed", policy.FormatTime(p.Until)).Try("an end in the future")
+		return p, fault.New(fault.Invalid, "the grant would end on %s, which has passed", policy.FormatTime(p.Until)).Try("an end in the future").Says(fault.TimePassed)
 	case !p.Until.After(p.From):
-		return p, fault.New(fault.Invalid, "the grant would end before it begins").Try("an end after its start")
+		return p, fault.New(fault.Invalid, "the grant would end before it begins").Try("an end after its start").Says(fault.EndsBeforeStart)
 	}
 	return p, nil
 }
