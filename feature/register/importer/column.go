@@ -281,7 +281,8 @@ func (p *planner) assignTargets(extraKeys map[string]string, lines []sheet.Line)
 				p.costColumns = append(p.costColumns, c)
 			}
 		case c.rank == rankChosen:
-			return fault.New(fault.Invalid, "the columns %q and %q cannot both be the %s", winner.heading, c.heading, c.target).Try("--map for one of them")
+			return fault.New(fault.Invalid, "the columns %q and %q cannot both be the %s", winner.heading, c.heading, c.target).Try("--map for one of them").
+				Says(fault.ColumnsClash, winner.heading, c.heading)
 		case c.target == "cost" && p.table.Name == book.Contracts && c.rank < rankLastResort && winner.rank >= 0:
 			// Keep the column as a fallback for lines whose better cost columns are empty.
 			p.costColumns = append(p.costColumns, c)

@@ -38,7 +38,7 @@ func (p *planner) joinHeadings(upper, lower sheet.Line) (_ sheet.Line, ok bool) 
 	upperStart, _ := firstFilledCell(upper)
 	lowerStart, _ := firstFilledCell(lower)
 	isTitle := countFilledCells(upper) == 1 && upperStart <= lowerStart
-	adjacent := lower.Number == upper.Number+1+countLineBreaks(upper)
+	adjacent := lower.Number == upper.Number+1
 	if isTitle || !adjacent || slices.ContainsFunc(upper.Cells, isLabel) {
 		return sheet.Line{}, false
 	}

@@ -55,9 +55,10 @@ func (p *planner) chooseSheet(f *sheet.File) (chosen *sheet.Sheet, headerIndex i
 	case chosen == nil && p.Sheet != "" && len(p.Preview.Sheets) == 0:
 		return nil, 0, fault.New(fault.Invalid, "the file is no workbook, so it has no sheet %.60q", p.Sheet).Try("again without --sheet")
 	case chosen == nil && p.Sheet != "":
-		return nil, 0, fault.New(fault.Invalid, "the workbook has no list on a sheet %.60q", p.Sheet).Try("--sheet with one of %s", quotedList(p.Preview.Sheets))
+		return nil, 0, fault.New(fault.Invalid, "the workbook has no list on a sheet %.60q", p.Sheet).Try("--sheet with one of %s", quotedList(p.Preview.Sheets)).
+			Says(fault.TableEmpty)
 	case chosen == nil:
-		return nil, 0, fault.New(fault.Invalid, "the file is empty").Try("a file with a line of headings, and a line for each row")
+		return nil, 0, fault.New(fault.Invalid, "the file is empty").Try("a file with a line of headings, and a line for each row").Says(fault.TableEmpty)
 	}
 
 	p.Preview.Sheet = chosen.Name
@@ -184,7 +185,7 @@ func (p *planner) selectDataLines(lines []sheet.Line, h header) (dataLines []she
 		l := lines[i]
 		previous := lines[i-1]
 		index, text := firstFilledCell(l)
-		afterGap := l.Number > previous.Number+1+countLineBreaks(previous)
+		afterGap := l.Number > previous.Number+1
 		isShortLastLine := i == len(lines)-1 && countFilledCells(l)+2 <= countFilledCells(previous)
 
 		// isTitleOrNote classifies a line that has a single cell. It may be called only if that
@@ -214,15 +215,6 @@ func (p *planner) selectDataLines(lines []sheet.Line, h header) (dataLines []she
 	}
 
 	return p.dropSectionTitles(dataLines, h)
-}
-
-// countLineBreaks counts the line breaks within a record's cells. In a CSV file, the record takes
-// up that many additional lines.
-func countLineBreaks(l sheet.Line) (n int) {
-	for _, c := range l.Cells {
-		n += strings.Count(c.Text, "\n")
-	}
-	return n
 }
 
 // skipLine records in the preview that a line describes no row. The remark quotes the line's first

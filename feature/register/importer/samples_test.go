@@ -13,7 +13,7 @@ import (
 
 func TestGermanExcel(t *testing.T) {
 	w := newWorld(t)
-	w.load("components", sample(t, "01"), "5 new; 7 Kaufdatum=k.A.; 8 Kaufdatum=31.02.2025; notes encoding")
+	w.load("components", sample(t, "01"), "5 new; 6 Kaufdatum=k.A.; 7 Kaufdatum=31.02.2025; notes encoding")
 	w.has("components", "customer|tag|name|serial|location|bought|cost|warranty_ends|note",
 		"firm-a|000417|Notebook Vertrieb 1|BW7K2M91|München|2024-04-03|EUR 1299.00|2027-04-02|",
 		`firm-a|000418|Monitor 27"|BW7K2M92|Düsseldorf|2023-11-17|EUR 249.90||Fuß locker; Ersatz bestellt`,

@@ -75,7 +75,7 @@ func (s *service) Upload(ctx context.Context, part *registerv1.ImportPart) (*reg
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.uploads) >= maxUploads {
-		return nil, fault.New(fault.Unavailable, "%d files are waiting to be imported on this machine", maxUploads).Try("again in a minute")
+		return nil, fault.New(fault.Unavailable, "%d files are waiting to be imported on this machine", maxUploads).Try("again in a minute").Says(fault.TooManyRequests)
 	}
 
 	name := rand.Text()
@@ -101,7 +101,8 @@ func (s *service) takeUpload(part *registerv1.ImportPart) ([]byte, error) {
 	case !found && part.GetUpload() != "":
 		return nil, fault.New(fault.Unavailable, "the first parts of the file are no longer there").Try("again")
 	case len(earlierParts)+len(part.GetData()) > sheet.MaxBytes:
-		return nil, fault.New(fault.Invalid, "the file has more than %d MB", sheet.MaxBytes>>20).Try("split it, or copy only the list into a new file")
+		return nil, fault.New(fault.Invalid, "the file has more than %d MB", sheet.MaxBytes>>20).Try("split it, or copy only the list into a new file").
+			Says(fault.TableTooLarge)
 	}
 	return append(earlierParts, part.GetData()...), nil
 }
@@ -144,7 +145,8 @@ func (s *service) runImport(ctx context.Context, req *registerv1.ImportRequest, 
 	shouldWrite := total > 0 && !req.GetDryRun()
 	if stale := planned.Preview.GetFreshness().GetStale(); shouldWrite && stale != "" {
 		// A stale copy of the register may lack rows, which the import would then add again.
-		return fault.New(fault.Unavailable, "nothing was imported, because %s", stale).Try("%s; --dry-run works meanwhile", store.StaleHint(stale))
+		return fault.New(fault.Unavailable, "nothing was imported, because %s", stale).Try("%s; --dry-run works meanwhile", store.StaleHint(stale)).
+			Says(fault.CopyOutdated)
 	}
 	if err := send(&registerv1.ImportResponse{Preview: planned.Preview, Total: total}); err != nil || !shouldWrite {
 		return err
@@ -177,7 +179,8 @@ func planRequest(ctx context.Context, register *store.Register, req *registerv1.
 	case opts.Dates != "" && opts.Dates != value.DMY && opts.Dates != value.MDY:
 		return plan{}, fault.New(fault.Invalid, "%.20q is no order of dates", req.GetDates()).Try("--dates dmy or --dates mdy")
 	case opts.Currency == "" && req.GetCurrency() != "":
-		return plan{}, fault.New(fault.Invalid, "%.20q is no currency", req.GetCurrency()).Try("a code of ISO 4217, as in --currency EUR")
+		return plan{}, fault.New(fault.Invalid, "%.20q is no currency", req.GetCurrency()).Try("a code of ISO 4217, as in --currency EUR").
+			Says(fault.BadValue, req.GetCurrency())
 	}
 
 	file, err := sheet.Read(data)

@@ -3,6 +3,7 @@ package sheet
 import (
 	"bytes"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -27,6 +28,7 @@ func readCSV(data []byte) (*File, error) {
 	if separator, ok := parseSeparatorHint(firstLine); ok {
 		s.separator = separator
 		s.rest = text[len(firstLine):]
+		s.line = 0 // spreadsheets do not show that line
 	} else {
 		s.separator = guessSeparator(text)
 	}
@@ -41,7 +43,7 @@ func readCSV(data []byte) (*File, error) {
 			field, more = s.nextField()
 			if s.unclosedLine != 0 {
 				return nil, fault.New(fault.Invalid, "a quotation mark in line %d opens a cell and is never closed", s.unclosedLine).
-					Try("close or remove it; if the file was cut off, export it again")
+					Try("close or remove it; if the file was cut off, export it again").Says(fault.UnclosedQuote, strconv.Itoa(s.unclosedLine))
 			}
 			if c := csvCell(field); c.Text != "" {
 				if err := usage.addCell(&line, line.Width, c); err != nil {
@@ -118,15 +120,15 @@ func refuseOtherFormats(data []byte, text string) error {
 	isOLE := bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0"))
 	switch {
 	case isOLE && bytes.Contains(data, []byte("E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00")):
-		return fault.New(fault.Invalid, "the workbook is protected by a password").Try("save a copy without the password")
+		return fault.New(fault.Invalid, "the workbook is protected by a password").Try("save a copy without the password").Says(fault.TableProtected)
 	case isOLE:
-		return fault.New(fault.Invalid, "the file is in an old format of Microsoft Office, such as .xls").Try(saveAsHint)
+		return fault.New(fault.Invalid, "the file is in an old format of Microsoft Office, such as .xls").Try(saveAsHint).Says(fault.NotATable)
 	case startsWith("%pdf-"):
-		return fault.New(fault.Invalid, "the file is a PDF document").Try("export the list as .xlsx or as CSV from the program that made it")
+		return fault.New(fault.Invalid, "the file is a PDF document").Try("export the list as .xlsx or as CSV from the program that made it").Says(fault.NotATable)
 	case startsWith("<!doctype", "<html", "<head", "<meta", "<body", "<table", "<?xml", "mime-version:"):
-		return fault.New(fault.Invalid, "the file is a web page or XML, whatever its name says").Try(saveAsHint)
+		return fault.New(fault.Invalid, "the file is a web page or XML, whatever its name says").Try(saveAsHint).Says(fault.NotATable)
 	case startsWith(`{"`, `[{`, "{\n", "[\n", "{\r", "[\r", `{\rtf`):
-		return fault.New(fault.Invalid, "the file is JSON or formatted text, not a table").Try("export the list as .xlsx or as CSV")
+		return fault.New(fault.Invalid, "the file is JSON or formatted text, not a table").Try("export the list as .xlsx or as CSV").Says(fault.NotATable)
 	}
 
 	// Refuse binary files, which have many control characters or the magic number of gzip.
@@ -137,7 +139,8 @@ func refuseOtherFormats(data []byte, text string) error {
 		}
 	}
 	if controlChars > 2+len(start)/50 || bytes.HasPrefix(data, []byte("\x1f\x8b")) {
-		return fault.New(fault.Invalid, "the file is neither text nor a workbook").Try("unpack it if it is an archive, or save the list as .xlsx or as CSV in UTF-8")
+		return fault.New(fault.Invalid, "the file is neither text nor a workbook").Try("unpack it if it is an archive, or save the list as .xlsx or as CSV in UTF-8").
+			Says(fault.NotATable)
 	}
 	return nil
 }
@@ -194,7 +197,7 @@ type scanner struct {
 	// rest is the text that has not been consumed yet.
 	rest      string
 	separator byte
-	// line is the number of the current line.
+	// line is the number of the current record.
 	line int
 	// strayQuotes counts quotation marks that neither open nor close a cell.
 	strayQuotes int
@@ -279,7 +282,6 @@ func (s *scanner) nextQuoted() (text string, ok bool) {
 		text = inner[:offset-1]
 		if closesField {
 			s.rest = after
-			s.line += strings.Count(text, "\n") + strings.Count(text, "\r") - strings.Count(text, "\r\n")
 			return strings.ReplaceAll(text, `""`, `"`), true
 		}
 		// The first quotation mark that fails to close the field is on a later line, so the opening

@@ -76,10 +76,10 @@ func TestCSVAsProgramsAndPeopleWriteIt(t *testing.T) {
 	for name, c := range map[string][2]string{
 		"empty":                {"", ""},
 		"line ends":            {"a,b\rc,d\ne,f\r\n\r\ng,h\r\r\ni,j", "1:a|b 2:c|d 3:e|f 5:g|h 6:i|j"},
-		"lines in a cell":      {"a;b\r\n\"1\r\n2\r3\";x\r\ny;z", "1:a|b 2:1\n2\n3|x 5:y|z"},
+		"lines in a cell":      {"a;b\r\n\"1\r\n2\r3\";x\r\ny;z", "1:a|b 2:1\n2\n3|x 3:y|z"},
 		"empty cells":          {"a;;b;;\n;;;;\n ; c ", "1:a||b 3:|c"},
-		"sep":                  {"sep=;\r\na,1,2;b\r\n", "2:a,1,2|b"},
-		"quoted sep":           {"\"sep=|\"\na|b", "2:a|b"},
+		"sep":                  {"sep=;\r\na,1,2;b\r\n", "1:a,1,2|b"},
+		"quoted sep":           {"\"sep=|\"\na|b", "1:a|b"},
 		"inches":               {"a,b\nTV 55\",x\nTV 65\",y", "1:a|b 2:TV 55\"|x 3:TV 65\"|y"},
 		"quoted word":          {"a,b\n\"Big\" screen,x\n\"y\",z", "1:a|b 2:\"Big\" screen|x 3:y|z"},
 		"undoubled quotes":     {"a,b\n\"the \"big\" one\",x", "1:a|b 2:the \"big\" one|x"},

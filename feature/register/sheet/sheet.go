@@ -47,8 +47,8 @@ type Sheet struct {
 
 // Line is a row of a workbook or a record of a CSV file.
 type Line struct {
-	// Number is the line number, from 1. A record that spans several lines has the number of its
-	// first line.
+	// Number is that of the row in a spreadsheet program, from 1. A line break within a cell does
+	// not count.
 	Number int
 	Hidden bool
 	// Cells end with the last cell that has text.
@@ -165,7 +165,7 @@ func Read(data []byte) (*File, error) {
 }
 
 func errTooLarge(limitFormat string, limit int) error {
-	return fault.New(fault.Invalid, "the file has more than "+limitFormat, limit).Try("split it, or copy only the list into a new file")
+	return fault.New(fault.Invalid, "the file has more than "+limitFormat, limit).Try("split it, or copy only the list into a new file").Says(fault.TableTooLarge)
 }
 
 // limitUsage counts how much of each limit a file has used.

@@ -40,7 +40,7 @@ type style struct {
 func readWorkbook(data []byte) (*File, error) {
 	f, err := new(workbookReader).read(data)
 	if err != nil && fault.KindOf(err) != fault.Invalid {
-		return nil, fault.New(fault.Invalid, "the workbook is damaged or was cut off: %w", err).Try("copy it again, or " + saveAsHint)
+		return nil, fault.New(fault.Invalid, "the workbook is damaged or was cut off: %w", err).Try("copy it again, or " + saveAsHint).Says(fault.TableDamaged)
 	}
 	return f, err
 }
@@ -88,7 +88,7 @@ func (w *workbookReader) read(data []byte) (*File, error) {
 		return nil
 	})
 	if err == nil && len(sheetParts) == 0 {
-		return nil, fault.New(fault.Invalid, "the file is a document of Office, but no workbook").Try("copy the list into a spreadsheet")
+		return nil, fault.New(fault.Invalid, "the file is a document of Office, but no workbook").Try("copy the list into a spreadsheet").Says(fault.NotATable)
 	}
 
 	// Read the styles and the shared strings before the sheets, whose cells refer to them.
@@ -113,13 +113,13 @@ func (w *workbookReader) read(data []byte) (*File, error) {
 func (w *workbookReader) mainPart() (string, error) {
 	switch {
 	case w.parts["mimetype"] != nil:
-		return "", fault.New(fault.Invalid, "the file is in an OpenDocument format, such as .ods").Try(saveAsHint)
+		return "", fault.New(fault.Invalid, "the file is in an OpenDocument format, such as .ods").Try(saveAsHint).Says(fault.NotATable)
 	case w.parts["index/document.iwa"] != nil, w.parts["index.zip"] != nil:
-		return "", fault.New(fault.Invalid, "the file is a document of Apple's, such as one of Numbers").Try("export it to Excel or to CSV")
+		return "", fault.New(fault.Invalid, "the file is a document of Apple's, such as one of Numbers").Try("export it to Excel or to CSV").Says(fault.NotATable)
 	case w.parts["xl/workbook.bin"] != nil:
-		return "", fault.New(fault.Invalid, "the file is a binary workbook (.xlsb)").Try(saveAsHint)
+		return "", fault.New(fault.Invalid, "the file is a binary workbook (.xlsb)").Try(saveAsHint).Says(fault.NotATable)
 	case w.parts["_rels/.rels"] == nil:
-		return "", fault.New(fault.Invalid, "the file is a ZIP archive, not a workbook").Try("unpack it, and import the .xlsx or CSV file in it")
+		return "", fault.New(fault.Invalid, "the file is a ZIP archive, not a workbook").Try("unpack it, and import the .xlsx or CSV file in it").Says(fault.NotATable)
 	}
 	_, byType, err := w.readRelationships("")
 	return byType["officeDocument"], err
