@@ -46,6 +46,8 @@ type joinOptions struct {
 	via *webproxy.Proxy
 	// passphrase is the one that a joining technician has chosen; apply sets it.
 	passphrase string
+	// isPrivate is set once the invite is known to be for a private machine.
+	isPrivate bool
 }
 
 func newJoin(a *app) *cobra.Command {
@@ -233,10 +235,11 @@ func (a *app) apply(ctx context.Context, h statedir.Files, text string, o *joinO
 		app.AnyName = true
 	}
 	inv := app.Invite
+	o.isPrivate = inv.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
 	if err := platform.MayBe(inv.Role); err != nil {
 		return statedir.Member{}, err
 	}
-	if !sharing && inv.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD {
+	if !sharing && !o.isPrivate {
 		return statedir.Member{}, fault.New(fault.Invalid, "this link is for a managed machine, which always reports its inventory").
 			Try("again without --no-sharing, or ask for a link from warren invite --owner-device")
 	}
@@ -283,7 +286,7 @@ func (a *app) apply(ctx context.Context, h statedir.Files, text string, o *joinO
 	if inv.Long() {
 		a.say("State      unconfirmed: monitored, but restricted until somebody confirms the machine")
 	}
-	if inv.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
+	if o.isPrivate {
 		a.say("Ownership  stays yours: others get no terminals or files, and see your screen only if you agree")
 		if level := app.Support(); level != "" {
 			a.say("Support    %s", supportMeans(level))
@@ -375,6 +378,9 @@ func (a *app) wait(ctx context.Context, h statedir.Files, m statedir.Member, o j
 		a.say("Joined mesh %s as %s. Next: %s", printable(m.MeshName), m.Name, next)
 	} else {
 		a.say("Next: %s. It completes the process once an admin has approved.", next)
+	}
+	if o.isPrivate {
+		a.say("Then warren console opens your own page, which shows what others can see and lets you stop it.")
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func TestPageInBothLanguages(t *testing.T) {
 		if code != http.StatusOK || !strings.Contains(body, want) {
 			t.Errorf("%q: %d without %q", language, code, want)
 		}
-		for _, fact := range []string{"home", "0badcafe", "warren join 'LINK'", `msiexec /i warren.msi INVITE="LINK"`, "PowerShell", "macOS", "warren leave"} {
+		for _, fact := range []string{"home", "0badcafe", "warren join 'LINK'", `msiexec /i warren.msi INVITE="LINK"`, "PowerShell", "macOS", "warren leave", "warren console"} {
 			if !strings.Contains(body, fact) {
 				t.Errorf("%q: nothing of %s", language, fact)
 			}
@@ -76,7 +76,7 @@ func TestTheBrowsersSystemComesFirst(t *testing.T) {
 	for _, language := range supportedLanguages() {
 		p, _ := serve(t, "<h3>Windows</h3>")
 		for agent, want := range map[string]string{
-			"Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 Edg/131.0.0.0": `msiexec /i warren.msi INVITE="LINK"`,
+			"Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 Edg/131.0.0.0": "warren join 'LINK'\nwarren install",
 			"Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0":     "sudo warren join",
 			"": "sudo warren join",
 		} {
