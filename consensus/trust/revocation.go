@@ -121,6 +121,16 @@ func (p pendingSet) inOrder() []revocation {
 	})
 }
 
+// HasLeft reports whether a machine has revoked itself. It is for display only: members can differ
+// about a machine that an admin has revoked too.
+func (l *Log) HasLeft(d Device) bool {
+	target := targetKey(kindNode, d.ID[:])
+	if first, ok := l.folded.targets.get(target); ok {
+		return first.signer.Equal(d.Key)
+	}
+	return l.pending.targets.has(append(target, d.Key...))
+}
+
 // SignRevocation signs a revocation. key is an admin's key, the recovery key, or the node key of a
 // machine that leaves the mesh or gives up its controller role. reason is printable text of at most
 // MaxReason bytes.

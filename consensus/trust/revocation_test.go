@@ -32,7 +32,7 @@ func TestRevoke(t *testing.T) {
 			t.Errorf("box by %s: %v", name, err)
 			continue
 		}
-		if d, ok := got.Device(id); !ok || !d.Revoked || !got.Revoked(nodeKind, id[:]) || l.Revoked(nodeKind, id[:]) {
+		if d, ok := got.Device(id); !ok || !d.Revoked || got.HasLeft(d) != (by == box) || !got.Revoked(nodeKind, id[:]) || l.Revoked(nodeKind, id[:]) {
 			t.Errorf("box by %s is %+v", name, d)
 		}
 		if got.Head() != l.Head() || got.Len() != l.Len() {

@@ -27,6 +27,7 @@ type Records interface {
 	Names() map[identity.NodeID][]string
 	Controllers() []identity.NodeID
 	IsController(id identity.NodeID) bool
+	HasLeft(d Device) bool
 
 	Technician(key []byte) (Technician, bool)
 	TechnicianByName(name string) (Technician, bool)

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"strconv"
 	"strings"
 	"time"
 
@@ -51,7 +52,7 @@ func (s service) Change(ctx context.Context, req *crisisv1.ChangeCrisisRequest) 
 	// crisis.
 	onlyEditsLists := req.GetReason() == "" && req.GetUntil() == 0 && len(req.GetEssential())+len(req.GetHeld()) > 0
 	if old == nil && (req.GetEnd() || onlyEditsLists) {
-		return nil, fault.New(fault.NotFound, "there is no crisis for %s", scope).Try("warren crisis")
+		return nil, fault.New(fault.NotFound, "there is no crisis for %s", scope).Try("warren crisis").Says(fault.Gone)
 	}
 
 	// Build the new version. The response describes that version, or the old one if the crisis
@@ -109,9 +110,11 @@ func (c *crises) applyRequest(ctx context.Context, d *crisisv1.Declaration, req 
 	case d.GetReason() == "" || d.GetUntil() == 0:
 		return nil, fault.New(fault.Invalid, "a crisis needs a reason and an end").Try("--reason TEXT --until 48h")
 	case !identity.ValidText(d.GetReason(), maxReasonBytes):
-		return nil, fault.New(fault.Invalid, "a reason is one line of at most %d bytes", maxReasonBytes).Try("a shorter one")
+		return nil, fault.New(fault.Invalid, "a reason is one line of at most %d bytes", maxReasonBytes).Try("a shorter one").
+			Says(fault.ReasonTooLong, strconv.Itoa(maxReasonBytes))
 	case d.GetUntil() <= now.UnixMilli() || d.GetUntil() > now.AddDate(0, 0, maxDays).UnixMilli():
-		return nil, fault.New(fault.Invalid, "a crisis has to end within the next %d days", maxDays).Try("another --until; it can be extended later")
+		return nil, fault.New(fault.Invalid, "a crisis has to end within the next %d days", maxDays).Try("another --until; it can be extended later").
+			Says(fault.TooFarAhead, strconv.Itoa(maxDays))
 	case len(req.GetEssential())+len(req.GetHeld()) > maxEssentialJobs:
 		return nil, tooMany
 	}
@@ -138,7 +141,7 @@ func (c *crises) applyRequest(ctx context.Context, d *crisisv1.Declaration, req 
 			return nil, err
 		}
 		if deadline != 0 && deadline <= now.UnixMilli() {
-			return nil, fault.New(fault.Invalid, "the deadline is in the past").Try("a later --by")
+			return nil, fault.New(fault.Invalid, "the deadline is in the past").Try("a later --by").Says(fault.TimePassed)
 		}
 		// Without a new deadline, a job keeps the one that it has, or else gets the end of the
 		// crisis.

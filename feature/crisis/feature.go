@@ -62,7 +62,7 @@ func (s service) List(ctx context.Context, _ *crisisv1.ListCrisesRequest) (*cris
 	defer stop()
 	all, err := c.fetchCrises(listCtx)
 	if err != nil && listCtx.Err() != nil {
-		err = fault.New(fault.Unavailable, "no controller answered within %s", directory.RequiredWait).Try("warren status")
+		err = fault.New(fault.Unavailable, "no controller answered within %s", directory.RequiredWait).Try("warren status").Says(fault.NoController)
 	}
 
 	switch last, now := c.lastList.Load(), time.Now().UnixMilli(); {
@@ -78,7 +78,8 @@ func (s service) List(ctx context.Context, _ *crisisv1.ListCrisesRequest) (*cris
 
 	// An old list without a crisis does not show that there is none now.
 	if fault.KindOf(err) == fault.Unavailable {
-		return nil, fault.New(fault.Unavailable, "it is not known whether there is a crisis: %s", fault.Of(err).Message).Because(fault.Of(err).Reason).Try("warren status")
+		return nil, fault.New(fault.Unavailable, "it is not known whether there is a crisis: %s", fault.Of(err).Message).Because(fault.Of(err).Reason).Try("warren status").
+			Says(fault.NoController)
 	}
 	return nil, err
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -56,7 +57,8 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 	case req.GetDryRun():
 		return a.preview, nil
 	case req.GetShown() != "" && req.GetShown() != a.preview.GetShown():
-		return nil, fault.New(fault.Conflict, "something has changed in the meantime, and the effect would differ from what was shown").Try("again")
+		return nil, fault.New(fault.Conflict, "something has changed in the meantime, and the effect would differ from what was shown").Try("again").
+			Says(fault.ChangedSinceShown)
 	}
 	return a.preview, c.signAddition(ctx, a, key)
 }
@@ -72,7 +74,8 @@ func (c *customers) replaceProfile(ctx context.Context, code string, profile *cu
 	out := &customerv1.AddCustomerResponse{Code: code, Existed: true}
 	_, err = c.editProfile(ctx, code, req.GetDryRun(), func(p *customerv1.Profile) error {
 		if p.GetOffboarding() != 0 {
-			return fault.New(fault.Conflict, "the customer %s is being offboarded", code).Try("warren customers offboard %s, which completes that", code)
+			return fault.New(fault.Conflict, "the customer %s is being offboarded", code).Try("warren customers offboard %s, which completes that", code).
+				Says(fault.BeingOffboarded, code)
 		}
 
 		before := proto.CloneOf(p)
@@ -139,7 +142,7 @@ func parseAddRequest(req *customerv1.AddCustomerRequest) (code string, profile *
 			example = code
 		}
 		return "", nil, fault.New(fault.Invalid, "%.80q cannot be a customer's code, which is 1 to %d of a-z, 0-9 and -", cmp.Or(typedCode, code), maxCodeLength).
-			Try("warren customers add %s --name NAME; the name can be any text", example)
+			Try("warren customers add %s --name NAME; the name can be any text", example).Says(fault.BadCustomerCode, strconv.Itoa(maxCodeLength))
 	}
 	return code, profile, nil
 }
@@ -160,7 +163,7 @@ type addition struct {
 func (c *customers) planAddition(ctx context.Context, code string, profile *customerv1.Profile) (*addition, error) {
 	now := c.view.Now()
 	if now.Policy == nil {
-		return nil, fault.New(fault.Unavailable, "this machine cannot read the policy in force").Try("warren status")
+		return nil, fault.New(fault.Unavailable, "this machine cannot read the policy in force").Try("warren status").Says(fault.PolicyUnreadable)
 	}
 
 	profiles, err := c.records.Profiles(ctx)
@@ -168,7 +171,7 @@ func (c *customers) planAddition(ctx context.Context, code string, profile *cust
 		return nil, err
 	}
 	if now.Policy.Declares(code) {
-		return nil, fault.New(fault.Conflict, "there is a customer %s already", code).Try("warren customers set %s, or another code", code)
+		return nil, fault.New(fault.Conflict, "there is a customer %s already", code).Try("warren customers set %s, or another code", code).Says(fault.NameInUse, code)
 	}
 	if err := checkNameIsFree(code, profile.GetName(), profiles); err != nil {
 		return nil, err
@@ -196,7 +199,7 @@ func (c *customers) planAddition(ctx context.Context, code string, profile *cust
 	a.policyText, err = policyWithCustomers(now, codes)
 	if err != nil {
 		return nil, fault.New(fault.Conflict, "the policy does not hold with customers: %w", err).
-			Try(`warren policy show; add "within": "each" to a test of packets, or "across": true to its grant`)
+			Try(`warren policy show; add "within": "each" to a test of packets, or "across": true to its grant`).Says(fault.PolicyMistake, err.Error())
 	}
 	return a, nil
 }

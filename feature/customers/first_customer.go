@@ -166,7 +166,7 @@ func (a *addition) planMachines(log *trust.Log, devices []trust.Device) error {
 		if siteOwner != "" && code != "" && code != siteOwner {
 			if d.IsGateway() {
 				return fault.New(fault.Conflict, "the site %q has gateways of the customers %s and %s, and each can take over its LAN", d.Site, siteOwner, code).
-					Try("warren device set %s --site NAME, then again", d.Name)
+					Try("warren device set %s --site NAME, then again", d.Name).Says(fault.MixedSite, d.Site)
 			}
 			change.Site = new(identity.CustomerSite(code, d.Site))
 			if !notedSites[change.GetSite()] {
@@ -201,7 +201,7 @@ func (a *addition) planSources(log *trust.Log, sources []*agentlessv1.Source) er
 				a.addNote("The source %s goes to %s, whose machine %s polls it.", source.GetName(), code, d.Name)
 			} else if code != a.codeOf(d.Customer) {
 				return fault.New(fault.Conflict, "the source %s belongs to %s, but its poller %s to %s", source.GetName(), code, d.Name, a.codeOf(d.Customer)).
-					Try("warren sources set %s --poller NODE, then again", source.GetName())
+					Try("warren sources set %s --poller NODE, then again", source.GetName()).Says(fault.PollsForOther, d.Name, source.GetName())
 			}
 		}
 

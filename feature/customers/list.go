@@ -133,11 +133,11 @@ func (c *customers) countFiringAlerts(ctx context.Context) (map[string]uint32, e
 	list, err := client.List(ctx, &fleetv1.ListAlertsRequest{})
 	switch {
 	case ctx.Err() != nil:
-		return nil, fault.New(fault.Unavailable, "no controller answered within %s", directory.OptionalWait)
+		return nil, fault.New(fault.Unavailable, "no controller answered within %s", directory.OptionalWait).Says(fault.NoController)
 	case err != nil:
 		return nil, err
 	case list.GetEvaluatedAt() == 0:
-		return nil, fault.New(fault.Unavailable, "the rules have not been evaluated yet")
+		return nil, fault.New(fault.Unavailable, "the rules have not been evaluated yet").Says(fault.ControllerNotReady)
 	}
 
 	counts := map[string]uint32{}

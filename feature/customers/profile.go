@@ -3,6 +3,7 @@ package customers
 import (
 	"cmp"
 	"context"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,7 +37,7 @@ func (s service) Set(ctx context.Context, req *customerv1.SetCustomerRequest) (*
 	}
 	// HasBoundaries is false until the policy declares its first customer.
 	if !c.view.Now().Policy.HasBoundaries() {
-		return nil, fault.New(fault.NotFound, "%s is only a label so far", code).Try("warren customers add %s", code)
+		return nil, fault.New(fault.NotFound, "%s is only a label so far", code).Try("warren customers add %s", code).Says(fault.OnlyALabel, code)
 	}
 
 	profiles, err := c.records.Profiles(ctx)
@@ -95,16 +96,21 @@ func normalizeProfile(p *customerv1.Profile) error {
 
 	_, zoneErr := time.LoadLocation(p.GetTimezone())
 	switch target := p.GetAvailabilityTarget(); {
-	case p.GetName() == "" || !identity.ValidText(p.GetName(), maxNameLength):
-		return fault.New(fault.Invalid, "a customer's name has to be one line of 1 to %d bytes", maxNameLength).Try("--name 'Acme Ltd'")
+	case p.GetName() == "":
+		return fault.New(fault.Invalid, "a customer's name has to be one line of 1 to %d bytes", maxNameLength).Try("--name 'Acme Ltd'").Says(fault.TextMissing)
+	case !identity.ValidText(p.GetName(), maxNameLength):
+		return fault.New(fault.Invalid, "a customer's name has to be one line of 1 to %d bytes", maxNameLength).Try("--name 'Acme Ltd'").
+			Says(fault.TextTooLong, strconv.Itoa(maxNameLength))
 	case !identity.ValidText(p.GetContact(), maxContactLength):
-		return fault.New(fault.Invalid, "a contact has to be one line of at most %d bytes", maxContactLength).Try("a shorter one")
+		return fault.New(fault.Invalid, "a contact has to be one line of at most %d bytes", maxContactLength).Try("a shorter one").
+			Says(fault.TextTooLong, strconv.Itoa(maxContactLength))
 	case p.GetLanguage() != "" && p.GetLanguage() != "en" && p.GetLanguage() != "de":
 		return fault.New(fault.Invalid, "reports cannot be written in the language %.20q", p.GetLanguage()).Try("--language en or de")
 	case zoneErr != nil || p.GetTimezone() == "Local":
-		return fault.New(fault.Invalid, "there is no time zone %.60q", p.GetTimezone()).Try("one like Europe/Berlin")
+		return fault.New(fault.Invalid, "there is no time zone %.60q", p.GetTimezone()).Try("one like Europe/Berlin").Says(fault.BadTimeZone, p.GetTimezone())
 	case target != 0 && !(target > 1 && target <= 100):
-		return fault.New(fault.Invalid, "the availability target is a percentage above 1 and up to 100, not %v", target).Try("--availability 99.5")
+		return fault.New(fault.Invalid, "the availability target is a percentage above 1 and up to 100, not %v", target).Try("--availability 99.5").
+			Says(fault.BadAvailability)
 	}
 	return checkDeadlines(p)
 }
@@ -113,13 +119,14 @@ func normalizeProfile(p *customerv1.Profile) error {
 // more time than others.
 func checkDeadlines(p *customerv1.Profile) error {
 	if longest := max(p.GetAnswerHours(), p.GetCriticalAnswerHours()); longest > maxAnswerHours {
-		return fault.New(fault.Invalid, "an answer can be due within at most %d hours, not %d", maxAnswerHours, longest).Try("fewer hours, or 0 for the default")
+		return fault.New(fault.Invalid, "an answer can be due within at most %d hours, not %d", maxAnswerHours, longest).Try("fewer hours, or 0 for the default").
+			Says(fault.BadAnswerHours, strconv.Itoa(maxAnswerHours))
 	}
 
 	usual := uint32(fleet.AnswerTime(p, false, false).Hours())
 	if p.GetCriticalAnswerHours() > usual {
 		return fault.New(fault.Invalid, "critical tickets would have %d hours for an answer, and the others only %d", p.GetCriticalAnswerHours(), usual).
-			Try("a lower --critical-answer-hours, or a higher --answer-hours")
+			Try("a lower --critical-answer-hours, or a higher --answer-hours").Says(fault.CriticalSlower)
 	}
 	return nil
 }
@@ -132,11 +139,13 @@ func checkNameIsFree(code, name string, profiles map[string]*customerv1.Profile)
 		// The customer's own profile and those of former customers cannot conflict.
 		case otherCode == code || p.GetOffboarded() != 0:
 		case strings.EqualFold(p.GetName(), name):
-			return fault.New(fault.Conflict, "the customer %s is called %q already", otherCode, p.GetName()).Try("another name, or warren customers show %s", otherCode)
+			return fault.New(fault.Conflict, "the customer %s is called %q already", otherCode, p.GetName()).Try("another name, or warren customers show %s", otherCode).
+				Says(fault.NameInUse, p.GetName())
 		case otherCode == name:
-			return fault.New(fault.Conflict, "%q is the code of another customer", name).Try("another name")
+			return fault.New(fault.Conflict, "%q is the code of another customer", name).Try("another name").Says(fault.NameInUse, name)
 		case p.GetName() == code:
-			return fault.New(fault.Conflict, "%q is the name of the customer %s", code, otherCode).Try("another code, or warren customers set %s --name NAME", otherCode)
+			return fault.New(fault.Conflict, "%q is the name of the customer %s", code, otherCode).Try("another code, or warren customers set %s --name NAME", otherCode).
+				Says(fault.NameInUse, code)
 		}
 	}
 	return nil

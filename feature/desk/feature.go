@@ -141,7 +141,7 @@ func (l *lazyStore) open() (*ticket.Store, error) {
 	if l.opened.Load() == nil {
 		store, err := ticket.OpenStore(l.dir)
 		if err != nil {
-			return nil, fault.New(fault.Unavailable, "the tickets cannot be read: %w", err).Try("check that folder")
+			return nil, fault.New(fault.Unavailable, "the tickets cannot be read: %w", err).Try("check that folder").Says(fault.ControllerDisk)
 		}
 		l.opened.Store(store)
 	}

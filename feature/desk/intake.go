@@ -164,7 +164,7 @@ func (s *server) heldBackMachines(canRead func(opening *deskv1.TicketEvent) bool
 func (s *server) storeEvent(store *ticket.Store, r ticket.Record) error {
 	store.StampReceived(r, time.Now())
 	if err := store.Add(r); err != nil {
-		return fault.New(fault.Unavailable, "the controller cannot save the ticket: %w", err).Try("make room on its disk")
+		return fault.New(fault.Unavailable, "the controller cannot save the ticket: %w", err).Try("make room on its disk").Says(fault.ControllerDisk)
 	}
 	s.wakeNotifyLoop()
 	return nil
@@ -223,21 +223,23 @@ func (s *server) acceptFromTechnician(store *ticket.Store, r ticket.Record, auth
 	// would open and the existing one. A ticket that the author may not read is reported as not
 	// found.
 	case isOpening && !author.canRead(event) && event.GetCustomer() == "" && event.GetMachine() == "":
-		return fault.New(fault.Denied, "you work for some customers only, so the ticket needs one").Try("again with a customer or a machine")
+		return fault.New(fault.Denied, "you work for some customers only, so the ticket needs one").Try("again with a customer or a machine").Says(fault.ChooseCustomer)
 	case isOpening && !author.canRead(event):
-		return fault.New(fault.Denied, "the policy gives you no access to what this ticket is about").Try("ask an admin")
+		return fault.New(fault.Denied, "the policy gives you no access to what this ticket is about").Try("ask an admin").Says(fault.NotGranted)
 	case (!isOpening || existing.Ticket != nil) && !author.canRead(existing.GetOpening()):
-		return fault.New(fault.NotFound, "there is no ticket %q", event.GetTicket()).Try("warren tickets --all")
+		return fault.New(fault.NotFound, "there is no ticket %q", event.GetTicket()).Try("warren tickets --all").Says(fault.NoSuchName, event.GetTicket())
 	case isOpening && !author.canWrite(event), existing.Ticket != nil && !author.canWrite(existing.GetOpening()):
-		return fault.New(fault.Denied, "%s may read this customer's tickets, but not write them", author.Name).Try("ask an admin for --monitor write")
+		return fault.New(fault.Denied, "%s may read this customer's tickets, but not write them", author.Name).Try("ask an admin for --monitor write").
+			Says(fault.OnlyWatches)
 	case isOpening && isActive && !movesDeadline: // the alert already has a ticket
 		return nil
 	// Heard is how many of the ticket's requests for an answer ("calls") the author had seen. If
 	// that is more than this controller has, some events have not been copied here yet.
 	case event.GetHeard() > existing.GetCalls():
-		return fault.New(fault.Conflict, "this controller does not have all of ticket %s yet", event.GetTicket()).Try("again in a moment")
+		return fault.New(fault.Conflict, "this controller does not have all of ticket %s yet", event.GetTicket()).Try("again in a moment").Says(fault.ControllerNotReady)
 	case event.GetAssignee() != "" && (assignee.Name == "" || !assignee.canWrite(existing.GetOpening())):
-		return fault.New(fault.NotFound, "there is no technician %.70q who may work on this ticket", event.GetAssignee()).Try("warren technicians")
+		return fault.New(fault.NotFound, "there is no technician %.70q who may work on this ticket", event.GetAssignee()).Try("warren technicians").
+			Says(fault.CannotWorkOn, event.GetAssignee())
 	}
 	return s.storeEvent(store, r)
 }
@@ -293,10 +295,11 @@ func (s *server) attachSeverity(ctx context.Context, r ticket.Record) error {
 	alerts := controller.Client(s.monitoring.HTTPClient(), fleetv1connect.NewAlertServiceClient)
 	found, err := alerts.List(callCtx, &fleetv1.ListAlertsRequest{Id: r.Body.GetAlert(), Limit: 1, MaxMachines: 1})
 	if err != nil {
-		return fault.New(fault.Unavailable, "the controller cannot tell the alert's severity: %w", err).Try("again in a moment")
+		return fault.New(fault.Unavailable, "the controller cannot tell the alert's severity: %w", err).Try("again in a moment").Says(fault.ControllerNotReady)
 	}
 	if len(found.GetAlerts()) == 0 {
-		return fault.New(fault.Unavailable, "this controller does not list the alert, so it cannot tell its severity").Try("again in a moment")
+		return fault.New(fault.Unavailable, "this controller does not list the alert, so it cannot tell its severity").Try("again in a moment").
+			Says(fault.ControllerNotReady)
 	}
 
 	r.Severity = found.GetAlerts()[0].GetSeverity()

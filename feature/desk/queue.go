@@ -99,6 +99,16 @@ func (v viewer) canWrite(opening *deskv1.TicketEvent) bool {
 	return v.canRead(opening) && (v.Admin || isResponsible || v.WritesMonitor(customer))
 }
 
+// writersOf returns the technicians who may write to the ticket with the given opening event.
+func writersOf(opening *deskv1.TicketEvent, roster *fleet.Roster) (names []string) {
+	for _, reader := range roster.GetReaders() {
+		if (viewer{roster.ScopeOf(reader.GetName()), roster}).canWrite(opening) {
+			names = append(names, reader.GetName())
+		}
+	}
+	return names
+}
+
 // queueEntry is a ticket with the values that determine its place in the queue.
 type queueEntry struct {
 	*deskv1.Ticket
@@ -276,11 +286,11 @@ func findByPrefix(store *ticket.Store, typed string, canRead func(opening *deskv
 
 	switch len(found) {
 	case 0:
-		return "", fault.New(fault.NotFound, "there is no ticket %.40q", typed).Try("warren tickets --all, or warren tickets mine")
+		return "", fault.New(fault.NotFound, "there is no ticket %.40q", typed).Try("warren tickets --all, or warren tickets mine").Says(fault.NoSuchName, typed)
 	case 1:
 		return found[0], nil
 	}
-	return "", fault.New(fault.Invalid, "the ids of %d tickets begin with %.40q", len(found), typed).Try("more of the id")
+	return "", fault.New(fault.Invalid, "the ids of %d tickets begin with %.40q", len(found), typed).Try("more of the id").Says(fault.AmbiguousName, typed)
 }
 
 // Read implements TicketStoreService. It returns a ticket's records, and the sessions and jobs that
@@ -299,11 +309,13 @@ func (s *server) Read(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.S
 	records, err := store.Records(id)
 	t := ticket.Fold(ticket.Ordered(records))
 	if err != nil || t == nil {
-		return nil, fault.New(fault.Unavailable, "the file of ticket %s is damaged on this controller", id).Try("again in a moment, if there is another controller to copy it from")
+		return nil, fault.New(fault.Unavailable, "the file of ticket %s is damaged on this controller", id).Try("again in a moment, if there is another controller to copy it from").
+			Says(fault.TicketDamaged)
 	}
 
 	out := &deskv1.StoredTicket{Ticket: s.newQueueEntry(t, v.roster, termsCache{}).toProto(), Records: recordsToProto(records)}
 	out.Ticket.Timeline = sessionsAndJobs(s.host.Controller.State().Snapshot().Audit(), id, v)
+	out.Ticket.Writers = writersOf(t.GetOpening(), v.roster)
 	if t.GetOpening().GetMail() != "" {
 		reasons, known := s.undeliveredReasons(ctx)
 		out.Ticket.NoMailServer = !mayHaveMailServer(v.roster)

@@ -67,7 +67,7 @@ func (d *desk) verifyTicket(stored *deskv1.StoredTicket, err error) (*deskv1.Tic
 	}
 	t := ticket.FoldWithTimeline(ticket.Ordered(slices.DeleteFunc(records, func(r ticket.Record) bool { return r.Body.GetTicket() != reported.GetId() })))
 	if t == nil {
-		return nil, fault.New(fault.Conflict, "the controller has sent a ticket without its opening").Try("warren status")
+		return nil, fault.New(fault.Conflict, "the controller has sent a ticket without its opening").Try("warren status").Says(fault.ControllerWrong)
 	}
 	dropRemovedAssignee(t, d.host.Machine.Trust())
 
@@ -79,6 +79,11 @@ func (d *desk) verifyTicket(stored *deskv1.StoredTicket, err error) (*deskv1.Tic
 	t.NoMailServer = reported.GetNoMailServer()
 	t.Undelivered = reported.GetUndelivered()
 	t.DeliveryUnknown = reported.GetDeliveryUnknown()
+	for _, name := range reported.GetWriters() {
+		if _, isShown := d.host.Machine.Shown().TechnicianByName(name); isShown {
+			t.Writers = append(t.Writers, name)
+		}
+	}
 	for _, e := range reported.GetTimeline() {
 		if e.GetKind() == "session" || e.GetKind() == "job" {
 			t.Timeline = insertByTime(t.GetTimeline(), e)
@@ -137,7 +142,7 @@ func (s deskService) Write(ctx context.Context, req *deskv1.TicketEvent) (*deskv
 	if err != nil && fault.KindOf(err) == fault.NotFound && e.GetAssignee() != "" {
 		if t, ok := d.host.Machine.Shown().TechnicianByName(e.GetAssignee()); ok && !t.Revoked {
 			return nil, fault.New(fault.NotFound, "%s may not work on this ticket, so it cannot be assigned to them", t.Name).
-				Try("a grant in the policy for its machine or customer, or another technician")
+				Try("a grant in the policy for its machine or customer, or another technician").Says(fault.CannotWorkOn, t.Name)
 		}
 	}
 	return d.verifyTicket(stored, err)
@@ -154,9 +159,9 @@ func (d *desk) draftChange(ctx context.Context, e, req *deskv1.TicketEvent) erro
 	e.Ticket = t.GetId()
 	switch closed := t.GetState() == ticket.StateClosed; {
 	case e.GetKind() == ticket.Closed && closed:
-		return fault.New(fault.Conflict, "ticket %s is closed already", t.GetId()).Try("warren tickets show %s", t.GetId())
+		return fault.New(fault.Conflict, "ticket %s is closed already", t.GetId()).Try("warren tickets show %s", t.GetId()).Says(fault.DoneAlready)
 	case e.GetKind() == ticket.Reopened && !closed:
-		return fault.New(fault.Conflict, "ticket %s is not closed", t.GetId()).Try("warren tickets show %s", t.GetId())
+		return fault.New(fault.Conflict, "ticket %s is not closed", t.GetId()).Try("warren tickets show %s", t.GetId()).Says(fault.DoneAlready)
 	case e.GetKind() == ticket.Assigned:
 		e.Assignee = req.GetAssignee()
 	case e.GetKind() == ticket.Answer || e.GetKind() == ticket.Closed:
@@ -219,7 +224,8 @@ func (d *desk) draftOpening(ctx context.Context, e, req *deskv1.TicketEvent) (er
 	}
 
 	if e.GetCustomer() != "" && !identity.SameCustomer(customerLabel, e.GetCustomer()) {
-		return fault.New(fault.Invalid, "that machine or alert does not belong to the customer %s", e.GetCustomer()).Try("again without the customer")
+		return fault.New(fault.Invalid, "that machine or alert does not belong to the customer %s", e.GetCustomer()).Try("again without the customer").
+			Says(fault.OtherCustomer, cmp.Or(e.GetDevice(), e.GetTitle()))
 	}
 	e.Customer = identity.CustomerCode(customerLabel)
 	return nil

@@ -86,7 +86,7 @@ func noTargetError(f *directory.Finder, words []string, agentless bool, w *jobv1
 	noMatch := fault.Of(f.NoMatch(words))
 	switch {
 	case job.OnlyPolled(w):
-		return fault.New(noMatch.Kind, "%s", strings.Replace(noMatch.Message, "machine", job.TargetWord(w), 1)).Try("warren %ss", job.ClassOf(w))
+		return fault.New(noMatch.Kind, "%s", strings.Replace(noMatch.Message, "machine", job.TargetWord(w), 1)).Try("warren %ss", job.ClassOf(w)).Says(fault.NoMatch)
 	// The hint would not help if --agentless was given, or if the work cannot be done without an
 	// agent.
 	case agentless || job.PolledAction(w) == "":
@@ -181,13 +181,16 @@ func (d *jobDraft) newPolledTarget(device job.Agentless, log *trust.Log, sight p
 	source := r.GetAgentless().GetSource()
 	switch {
 	case job.PolledAction(d.Work) == "":
-		t.refusal = fault.New(fault.Denied, "%q is a device without an agent, so it runs no commands, scripts or actions", t.Name).Try("warren device %s", t.Name)
+		t.refusal = fault.New(fault.Denied, "%q is a device without an agent, so it runs no commands, scripts or actions", t.Name).Try("warren device %s", t.Name).
+			Says(fault.RunsNoJobs, t.Name)
 	case !supportsWork(device, d.Work) && job.OnlyPolled(d.Work):
 		t.refusal = wrongClassError(t.Name, d.Work)
 	case !supportsWork(device, d.Work):
-		t.refusal = fault.New(fault.Denied, "%q is polled by %s, which cannot switch its power", t.Name, r.GetAgentless().GetKind()).Try("a redfish or ipmi source for its management controller")
+		t.refusal = fault.New(fault.Denied, "%q is polled by %s, which cannot switch its power", t.Name, r.GetAgentless().GetKind()).Try("a redfish or ipmi source for its management controller").
+			Says(fault.RunsNoJobs, t.Name)
 	case !device.Allowed:
-		t.refusal = fault.New(fault.Denied, "the policy does not let %s run jobs on the source %q", d.author.Name, source).Try("ask an admin to grant run on its name or one of its tags")
+		t.refusal = fault.New(fault.Denied, "the policy does not let %s run jobs on the source %q", d.author.Name, source).Try("ask an admin to grant run on its name or one of its tags").
+			Says(fault.NotGranted)
 	case bestRank < 0:
 		t.refusal = fault.New(fault.Denied, "the source %q has no poller", source).Try("warren sources show %s", source)
 	}
@@ -196,7 +199,7 @@ func (d *jobDraft) newPolledTarget(device job.Agentless, log *trust.Log, sight p
 
 // wrongClassError refuses work for sensors or virtual machines on a device of another class.
 func wrongClassError(name string, w *jobv1.Work) *fault.Error {
-	return fault.New(fault.Denied, "%q is not a %s", name, job.TargetWord(w)).Try("warren %ss", job.ClassOf(w))
+	return fault.New(fault.Denied, "%q is not a %s", name, job.TargetWord(w)).Try("warren %ss", job.ClassOf(w)).Says(fault.RunsNoJobs, name)
 }
 
 // mayAct returns a refusal unless this machine, as a poller, may act on a device for the author.

@@ -99,7 +99,7 @@ func (sources deviceSetSources) verifiedTargets(found []search.Device, words []s
 		selected := hasExpression || deviceNamed || sourceNamed || inNamedGroup
 		if !known || !selected {
 			return nil, fault.New(fault.Conflict, "a controller has selected %.80q, which does not fit the selector and its signed source", r.GetName()).
-				Try("again in a moment, then warren audit verify")
+				Try("again in a moment, then warren audit verify").Says(fault.ControllerWrong)
 		}
 
 		d.Inventory = claimed.Summary.GetInventory()

@@ -151,7 +151,8 @@ func (js *Jobs) completeDraft(ctx context.Context, d *jobDraft, spec *jobv1.Spec
 	d.preview.LeftOut = selection.leftOut
 
 	if len(spec.GetPreviewed()) > 0 && !bytes.Equal(spec.GetPreviewed(), d.preview.GetDigest()) {
-		return nil, fault.New(fault.Conflict, "the selector now gives other machines than those that were shown, so nothing was started").Try("again")
+		return nil, fault.New(fault.Conflict, "the selector now gives other machines than those that were shown, so nothing was started").Try("again").
+			Says(fault.ChangedSinceShown)
 	}
 	return d, nil
 }
@@ -192,7 +193,7 @@ func newManifest(ctx context.Context, mesh identity.MeshID, spec *jobv1.Spec, di
 	default:
 		u, err := platform.LookupUID(caller.UID(ctx))
 		if err != nil {
-			return nil, fault.New(fault.Invalid, "cannot find your user name: %w", err).Try("--user NAME")
+			return nil, fault.New(fault.Invalid, "cannot find your user name: %w", err).Try("--user NAME").Says(fault.ChooseUser)
 		}
 		m.User = platform.LoginName(u)
 	}
@@ -224,11 +225,11 @@ func jobExpiry(m *jobv1.Manifest, requested int64, now time.Time) (int64, error)
 	// Only a job that does not last is refused for a start in the past, and it gets a minute of
 	// slack.
 	case terms.GetAt() != "" && !job.Lasting(m) && job.Minute(at)+1 < job.Minute(now):
-		return 0, fault.New(fault.Invalid, "%s is in the past", terms.GetAt()).Try("a later --at, or --zone if another time zone is meant")
+		return 0, fault.New(fault.Invalid, "%s is in the past", terms.GetAt()).Try("a later --at, or --zone if another time zone is meant").Says(fault.TimePassed)
 	case schedule.Recurs() && schedule.Next(job.Minute(now)) == 0:
-		return 0, fault.New(fault.Invalid, "the schedule %q never comes due", terms.GetEvery())
+		return 0, fault.New(fault.Invalid, "the schedule %q never comes due", terms.GetEvery()).Says(fault.NeverDue)
 	case requested != 0 && requested <= start.UnixMilli():
-		return 0, fault.New(fault.Invalid, "the job would expire before it can start").Try("a later --expires")
+		return 0, fault.New(fault.Invalid, "the job would expire before it can start").Try("a later --expires").Says(fault.EndsBeforeStart)
 	// A lasting job has no default expiry.
 	case requested != 0 || job.Lasting(m):
 		return requested, nil
@@ -286,12 +287,13 @@ func (d *jobDraft) setTargets(devices []trust.Device, polled []job.Agentless) {
 		}
 		policyRefusal := t.refusal
 		if d.Work.GetAction().GetName() == job.PowerOn {
-			t.refusal = fault.New(fault.Denied, onlyAgentlessMessage).Try("warren wake %s", t.Name)
+			t.refusal = fault.New(fault.Denied, onlyAgentlessMessage).Try("warren wake %s", t.Name).Says(fault.RunsNoJobs, t.Name)
 		} else if job.OnlyPolled(d.Work) {
 			t.refusal = wrongClassError(t.Name, d.Work)
 		} else if !job.RunsFor(d.Work, device.Customer) {
 			code := d.Work.GetScript().GetCustomer()
-			t.refusal = fault.New(fault.Denied, "the script belongs to the customer %s, and %s does not", code, t.Name).Try("customer:%s, or warren script set NAME --shared", code)
+			t.refusal = fault.New(fault.Denied, "the script belongs to the customer %s, and %s does not", code, t.Name).Try("customer:%s, or warren script set NAME --shared", code).
+				Says(fault.ScriptOfCustomer, code, t.Name)
 		}
 
 		// Only a refusal by the policy can be left to the machine itself. Reads reports whether the
@@ -365,7 +367,8 @@ func jobRefusal(rules *policy.Compiled, technician string, d trust.Device, osUse
 	case decision.Allowed:
 		return nil
 	case d.Client != nil:
-		return fault.New(fault.Denied, "%q is a WireGuard client: it does not run warren, so it runs no jobs", d.Name).Try("warren devices")
+		return fault.New(fault.Denied, "%q is a WireGuard client: it does not run warren, so it runs no jobs", d.Name).Try("warren devices").
+			Says(fault.RunsNoJobs, d.Name)
 	case !rules.Has(d.ID):
 		return fault.New(fault.Denied, "the membership of %q has expired", d.Name).Try("%s", problem.RenewHint(d.Name))
 	default:
@@ -405,7 +408,7 @@ func (d *jobDraft) signJob() (*job.Job, error) {
 // unchanged.
 func asJobFault(err error) error {
 	if errors.Is(err, job.ErrInvalid) {
-		return fault.New(fault.Invalid, "%w", err)
+		return fault.New(fault.Invalid, "%w", err).Says(fault.BadJob, err.Error())
 	}
 	return err
 }

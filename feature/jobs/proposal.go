@@ -121,7 +121,7 @@ func decodeProposal(request, decisionDoc *fleetv1.DocumentVersion, now time.Time
 		err = proto.Unmarshal(decisionDoc.GetBody(), p.decision)
 	}
 	if err != nil {
-		return p, fault.New(fault.Conflict, "request %.8s cannot be read: %w", request.GetName(), err).Try("again after upgrading this machine")
+		return p, fault.New(fault.Conflict, "request %.8s cannot be read: %w", request.GetName(), err).Try("again after upgrading this machine").Says(fault.ThisOutdated)
 	}
 	return p, nil
 }
@@ -130,7 +130,7 @@ func decodeProposal(request, decisionDoc *fleetv1.DocumentVersion, now time.Time
 func (js *Jobs) findProposal(ctx context.Context, idPrefix string) (proposal, error) {
 	const shortestID = 8
 	id := strings.ToLower(idPrefix)
-	notFound := fault.New(fault.NotFound, "there is no request %.40q", idPrefix).Try("warren pending --requests --all")
+	notFound := fault.New(fault.NotFound, "there is no request %.40q", idPrefix).Try("warren pending --requests --all").Says(fault.Gone)
 	if len(id) < shortestID || !identity.ValidName(id) {
 		return proposal{}, notFound
 	}
@@ -158,7 +158,8 @@ func (js *Jobs) findProposal(ctx context.Context, idPrefix string) (proposal, er
 	case err != nil:
 		return p, err
 	case hidden:
-		return p, fault.New(fault.Denied, "request %.8s is only for its author, and for those who may run its job on all its devices", id).Try("ask an admin")
+		return p, fault.New(fault.Denied, "request %.8s is only for its author, and for those who may run its job on all its devices", id).Try("ask an admin").
+			Says(fault.NotGranted)
 	case p.request == nil:
 		return p, notFound
 	}
@@ -168,11 +169,13 @@ func (js *Jobs) findProposal(ctx context.Context, idPrefix string) (proposal, er
 // describeProposal returns a proposal as lists show it.
 func (js *Jobs) describeProposal(p proposal) *jobv1.Proposal {
 	author, _ := js.machine.Trust().Technician(p.request.GetAuthorKey())
+	terms := p.GetSpec().GetTerms()
 	out := &jobv1.Proposal{
 		Id: p.request.GetName(), Kind: "job", State: p.state(), Author: p.request.GetAuthor(), ServiceAccount: author.ServiceAccount,
 		Customer: p.request.GetCustomer(), Reason: job.Reveal(p.GetReason()), Summary: job.Reveal(job.Summary(p.GetSpec().GetWork())),
 		User: job.Reveal(p.GetSpec().GetUser()), Digest: hex.EncodeToString(p.digest()), Created: p.request.GetTime(), Expires: p.openUntil().UnixMilli(),
 		DecidedBy: p.decisionDoc.GetAuthor(), Answer: job.Reveal(p.decision.GetAnswer()), Job: p.decision.GetJob(),
+		Name: job.Reveal(terms.GetName()), Schedule: terms.GetSchedule(),
 	}
 	for _, t := range p.GetTargets() {
 		name := job.Reveal(t.GetName())

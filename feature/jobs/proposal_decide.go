@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -59,7 +60,8 @@ func (s proposalService) Approve(ctx context.Context, req *jobv1.ApproveProposal
 		if cause.Kind == fault.Conflict && !js.isApprovalInterrupted(ctx, p, approver) {
 			return nil, notOpenError(p)
 		}
-		return nil, fault.New(cause.Kind, "request %.8s is approved, but its job was not created: %s", p.request.GetName(), cause.Message).Try("approve it again")
+		return nil, fault.New(cause.Kind, "request %.8s is approved, but its job was not created: %w", p.request.GetName(), cause).Try("approve it again").
+			Says(fault.ApprovalIncomplete)
 	}
 	return js.describeInFull(p), nil
 }
@@ -71,15 +73,17 @@ func (js *Jobs) checkApprovable(ctx context.Context, p proposal, approver trust.
 	proposer, _ := js.machine.Trust().Technician(p.request.GetAuthorKey())
 	switch {
 	case bytes.Equal(proposer.Key, approver.Key):
-		return fault.New(fault.Denied, "request %.8s is your own, so somebody else has to approve it", id).Try("warren technicians")
+		return fault.New(fault.Denied, "request %.8s is your own, so somebody else has to approve it", id).Try("warren technicians").Says(fault.OwnRequest)
 	case digest == "":
 		return fault.New(fault.Invalid, "an approval needs the digest of what you were shown").Try("warren pending --requests")
 	case !strings.EqualFold(digest, hex.EncodeToString(p.digest())):
-		return fault.New(fault.Conflict, "request %.8s is not what you were shown, so nothing was signed", id).Try("warren approve --request %.8s", id)
+		return fault.New(fault.Conflict, "request %.8s is not what you were shown, so nothing was signed", id).Try("warren approve --request %.8s", id).
+			Says(fault.ChangedSinceShown)
 	case p.state() != proposalOpen && !js.isApprovalInterrupted(ctx, p, approver):
 		return notOpenError(p)
 	case !policy.Admits(js.machine.Trust(), proposer, time.Now()):
-		return fault.New(fault.Conflict, "the access of %s, who made request %.8s, has ended", proposer.Name, id).Try("warren reject --request %.8s", id)
+		return fault.New(fault.Conflict, "the access of %s, who made request %.8s, has ended", proposer.Name, id).Try("warren reject --request %.8s", id).
+			Says(fault.ProposalOutdated, proposer.Name)
 	}
 	return nil
 }
@@ -96,20 +100,36 @@ func (js *Jobs) isApprovalInterrupted(ctx context.Context, p proposal, approver 
 
 func notOpenError(p proposal) error {
 	if p.decision == nil {
-		return fault.New(fault.Conflict, "request %.8s has expired", p.request.GetName()).Try("ask %s to propose it again", p.request.GetAuthor())
+		return fault.New(fault.Conflict, "request %.8s has expired", p.request.GetName()).Try("ask %s to propose it again", p.request.GetAuthor()).
+			Says(fault.ProposalExpired, p.request.GetAuthor())
 	}
-	return fault.New(fault.Conflict, "request %.8s was already %s by %s", p.request.GetName(), p.state(), p.decisionDoc.GetAuthor()).Try("warren pending --requests --all")
+	return fault.New(fault.Conflict, "request %.8s was already %s by %s", p.request.GetName(), p.state(), p.decisionDoc.GetAuthor()).Try("warren pending --requests --all").
+		Says(fault.ProposalDecided, p.decisionDoc.GetAuthor())
 }
 
 // proposedReason matches the reason that draftProposed gives a job.
 var proposedReason = regexp.MustCompile(`^request [0-9a-f]+ of `)
+
+// ticketID matches the ID of a ticket.
+var ticketID = regexp.MustCompile(`(?i)\bT-[0-9A-Z]{10}\b`)
+
+// reasonOfJob returns the reason of the job that p proposes. It takes only the IDs of tickets from
+// the author's words, because the approver signs it, and other words in a reason have effects.
+func reasonOfJob(p proposal) string {
+	const maxTickets = 5 // so that the reason stays within its limit
+	reason := fmt.Sprintf("request %s of %s", p.request.GetName(), p.request.GetAuthor())
+	if tickets := ticketID.FindAllString(p.GetReason(), maxTickets); len(tickets) > 0 {
+		return reason + ", for " + strings.Join(tickets, ", ")
+	}
+	return reason
+}
 
 // draftProposed drafts the proposed job with the caller as its author, and returns the ID that the
 // job will have. It fails if any target is refused or the job cannot be signed.
 func (js *Jobs) draftProposed(ctx context.Context, p proposal) (*jobDraft, job.ID, error) {
 	spec := proto.CloneOf(p.GetSpec())
 	spec.Terms = cmp.Or(spec.GetTerms(), &jobv1.Terms{})
-	spec.Terms.Reason = fmt.Sprintf("request %s of %s", p.request.GetName(), p.request.GetAuthor())
+	spec.Terms.Reason = reasonOfJob(p)
 	d, err := js.draftWithSelector(ctx, spec, false, func(ctx context.Context, _ *jobv1.Spec) (jobSelection, error) { return js.selectProposed(ctx, p) })
 	if err != nil {
 		return nil, job.ID{}, err
@@ -132,7 +152,7 @@ func (js *Jobs) selectProposed(ctx context.Context, p proposal) (out jobSelectio
 	code := p.request.GetCustomer()
 	changedError := func(name string) error {
 		return fault.New(fault.Conflict, "%s has left the mesh, its customer or the proposer's access since request %.8s was made", name, p.request.GetName()).
-			Try("warren reject --request %.8s", p.request.GetName())
+			Try("warren reject --request %.8s", p.request.GetName()).Says(fault.ProposalOutdated, name)
 	}
 
 	proposer := controller.Scopes(js.machine.View.Now(), time.Now()).ScopeOf(p.request.GetAuthor())
@@ -186,7 +206,11 @@ func (s proposalService) Reject(ctx context.Context, req *jobv1.RejectProposalRe
 	}
 	answer := strings.TrimSpace(req.GetReason())
 	if answer == "" || !identity.ValidText(answer, document.MaxRequestReason) {
-		return nil, fault.New(fault.Invalid, "a rejection needs a reason, in one line of at most %d bytes", document.MaxRequestReason).Try("--reason 'not during office hours'")
+		refusal := fault.New(fault.Invalid, "a rejection needs a reason, in one line of at most %d bytes", document.MaxRequestReason).Try("--reason 'not during office hours'")
+		if answer == "" {
+			return nil, refusal.Says(fault.ReasonMissing)
+		}
+		return nil, refusal.Says(fault.ReasonTooLong, strconv.Itoa(document.MaxRequestReason))
 	}
 
 	p, err := js.findProposal(ctx, req.GetId())

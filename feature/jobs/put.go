@@ -55,7 +55,8 @@ func (s jobService) Put(ctx context.Context, req *jobv1.PutJobRequest) (*jobv1.P
 	// runs.
 	if out.GetReplaces() {
 		if out.GetJob().GetState() == jobv1.JobState_JOB_STATE_RUNNING && old.GetTerms().GetCheck() == nil {
-			return nil, fault.New(fault.Conflict, "job %s cannot be replaced while it runs", old.ID.Short()).Try("again later, or warren job cancel %s", old.ID.Short())
+			return nil, fault.New(fault.Conflict, "job %s cannot be replaced while it runs", old.ID.Short()).Try("again later, or warren job cancel %s", old.ID.Short()).
+				Says(fault.JobRunning)
 		}
 		d.Manifest.Nonce = old.GetNonce()
 		d.Manifest.Version = old.GetVersion() + 1
@@ -118,7 +119,7 @@ func (js *Jobs) putSuccessor(ctx context.Context, d *jobDraft, req *jobv1.PutJob
 		return nil, js.withdrawJob(ctx, out.GetJob(), documents.Overtaken("job %s has been cancelled or replaced meanwhile", old.ID.Short()))
 	} else if err != nil {
 		return nil, fault.New(fault.KindOf(err), "job %.8s is stored, but job %s was not cancelled: %w", out.GetJob().GetId(), old.ID.Short(), err).
-			Try("warren job cancel %s", old.ID.Short())
+			Try("warren job cancel %s", old.ID.Short()).Says(fault.BothJobsInForce)
 	}
 	return out, nil
 }
@@ -149,7 +150,7 @@ func (js *Jobs) approveAndReplace(ctx context.Context, j *verifiedJob, approve f
 		return approve()
 	case old.response.GetJob().GetState() == jobv1.JobState_JOB_STATE_CANCELLED:
 		return fault.New(fault.Conflict, "job %s replaces job %s, which has been cancelled or replaced meanwhile", j.ID.Short(), old.ID.Short()).
-			Try("warren job cancel %s, and a new job if it is still wanted", j.ID.Short())
+			Try("warren job cancel %s, and a new job if it is still wanted", j.ID.Short()).Says(fault.ChangedSinceShown)
 	}
 
 	// An old job that is done needs no cancellation.
@@ -158,7 +159,7 @@ func (js *Jobs) approveAndReplace(ctx context.Context, j *verifiedJob, approve f
 	}
 	if _, err := (jobService{jobs: js}).Cancel(ctx, &jobv1.JobRequest{Job: note[1]}); err != nil {
 		return fault.New(fault.KindOf(err), "job %s is approved, but job %s was not cancelled: %w", j.ID.Short(), old.ID.Short(), err).
-			Try("warren job cancel %s", old.ID.Short())
+			Try("warren job cancel %s", old.ID.Short()).Says(fault.BothJobsInForce)
 	}
 	return nil
 }
@@ -222,7 +223,8 @@ func (js *Jobs) findNamesakes(ctx context.Context, d *jobDraft) (found namesakes
 
 	for _, t := range d.matches {
 		if t.refusal == nil && slices.Contains(stored.GetHiddenNamesakeOn(), cmp.Or(t.polled.GetDevice(), t.ID.String())) {
-			found.hiddenConflict = fault.New(fault.Conflict, "a job that you may not see is also named %q, and is in force on %s", name, t.Name).Try("another name, or ask an admin")
+			found.hiddenConflict = fault.New(fault.Conflict, "a job that you may not see is also named %q, and is in force on %s", name, t.Name).Try("another name, or ask an admin").
+				Says(fault.JobNamesake, name)
 			break
 		}
 	}
@@ -278,7 +280,7 @@ func (js *Jobs) findJobToReplace(ctx context.Context, d *jobDraft, spec *jobv1.S
 	switch state := found.lastEnded.GetState(); {
 	case len(ids) > 1:
 		return nil, fault.New(fault.Conflict, "you have %d jobs named %q for the same customer: %s", len(ids), d.Manifest.GetTerms().GetName(), strings.Join(ids, ", ")).
-			Try("warren job cancel ID, for all but one")
+			Try("warren job cancel ID, for all but one").Says(fault.JobNamesake, d.Manifest.GetTerms().GetName())
 	case len(ids) == 1:
 		return found.inForce[0], nil
 	case found.lastEnded == nil, state == jobv1.JobState_JOB_STATE_CANCELLED, state == jobv1.JobState_JOB_STATE_EXPIRED:
@@ -290,7 +292,7 @@ func (js *Jobs) findJobToReplace(ctx context.Context, d *jobDraft, spec *jobv1.S
 // nameConflictError returns the error for a job with the same name that cannot be replaced.
 func nameConflictError(j *verifiedJob) error {
 	return fault.New(fault.Conflict, "job %s by %s is also named %q, and is in force on some of the same machines", j.ID.Short(), j.response.GetJob().GetAuthor(), j.GetTerms().GetName()).
-		Try("warren job show %[1]s, and then warren job cancel %[1]s or another name", j.ID.Short())
+		Try("warren job show %[1]s, and then warren job cancel %[1]s or another name", j.ID.Short()).Says(fault.JobNamesake, j.GetTerms().GetName())
 }
 
 // mayReplace reports whether the draft's author has signed the job and has also chosen its name.

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"strconv"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/update"
@@ -21,7 +22,7 @@ func (s releaseService) Describe(ctx context.Context, req *jobv1.DescribeRelease
 		return nil, err
 	}
 	if n := len(req.GetPackages()); n == 0 || n > maxReleasePackages {
-		return nil, fault.New(fault.Invalid, "an update takes 1 to %d packages", maxReleasePackages).Try(hint)
+		return nil, fault.New(fault.Invalid, "an update takes 1 to %d packages", maxReleasePackages).Try(hint).Says(fault.TooMany, strconv.Itoa(maxReleasePackages))
 	}
 
 	var all []update.Package
@@ -30,14 +31,14 @@ func (s releaseService) Describe(ctx context.Context, req *jobv1.DescribeRelease
 		if fault.KindOf(err) == fault.Unavailable {
 			return nil, err
 		} else if err != nil {
-			return nil, fault.New(fault.Invalid, "the file of %d bytes: %w", size, err).Try(hint)
+			return nil, fault.New(fault.Invalid, "the file of %d bytes: %w", size, err).Try(hint).Says(fault.BadPackage, err.Error())
 		}
 		all = append(all, p)
 	}
 
 	action, err := update.Request(all, false)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "%w", err).Try(hint)
+		return nil, fault.New(fault.Invalid, "%w", err).Try(hint).Says(fault.BadPackage, err.Error())
 	}
 	return action, nil
 }

@@ -92,7 +92,7 @@ func (js *Jobs) moveJob(ctx context.Context, request *jobv1.JobRequest, old, suc
 		return err
 	}
 	if j.full == nil || j.response.GetJob().GetState() == jobv1.JobState_JOB_STATE_RUNNING && j.GetTerms().GetCheck() == nil {
-		return fault.New(fault.Conflict, "job %s cannot be signed anew while it runs", j.ID.Short()).Try("again later")
+		return fault.New(fault.Conflict, "job %s cannot be signed anew while it runs", j.ID.Short()).Try("again later").Says(fault.JobRunning)
 	}
 
 	d, err := js.draftMoved(ctx, j, old, successor)

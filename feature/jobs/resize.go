@@ -17,5 +17,6 @@ func resizeRefusal(a *jobv1.Action, device job.Agentless) *fault.Error {
 	if vm.GetStopRisk() == "" || a.GetOptions()["force"] == "true" || !needsStop(a, device.Inventory) || vm.GetHotPlug() || hasSizeAlready {
 		return nil
 	}
-	return fault.New(fault.Denied, "the resize has to stop %q, and %s", device.Record.GetName(), vm.GetStopRisk()).Try("again with --force, to accept that")
+	return fault.New(fault.Denied, "the resize has to stop %q, and %s", device.Record.GetName(), vm.GetStopRisk()).Try("again with --force, to accept that").
+		Says(fault.ResizeStops, device.Record.GetName(), vm.GetStopRisk())
 }

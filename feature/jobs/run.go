@@ -74,7 +74,8 @@ func (js *Jobs) startDirect(ctx context.Context, d *jobDraft, events chan<- *job
 		return nil, client.NeedsApproval(d.targetCount())
 	}
 	if d.rollsOutIntoCrisis(ctx) {
-		return nil, fault.New(fault.Conflict, "a crisis holds back roll-outs").Try("warren job create, and ask an admin to make the job essential")
+		return nil, fault.New(fault.Conflict, "a crisis holds back roll-outs").Try("warren job create, and ask an admin to make the job essential").
+			Says(fault.CrisisHolds)
 	}
 
 	// Give the job its ID now, since a job that no machine may run is never signed.
@@ -147,10 +148,11 @@ func (js *Jobs) runAgain(ctx context.Context, previous *direct.Job, req *jobv1.A
 	id := previous.ID.Short()
 	previous, err := js.withReports(ctx, previous)
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "only a controller knows how job %s has ended: %s", id, fault.Of(err).Message).Try("again when one answers, or warren run")
+		return nil, fault.New(fault.Unavailable, "only a controller knows how job %s has ended: %s", id, fault.Of(err).Message).Try("again when one answers, or warren run").
+			Says(fault.NoController)
 	}
 	if !dispatch.Ended(previous.Summary().GetState()) {
-		return nil, fault.New(fault.Conflict, "job %s is still running", id).Try("again when it has ended, or warren job cancel %s", id)
+		return nil, fault.New(fault.Conflict, "job %s is still running", id).Try("again when it has ended, or warren job cancel %s", id).Says(fault.JobRunning)
 	}
 
 	select {

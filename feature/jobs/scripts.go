@@ -81,7 +81,7 @@ func (s scriptService) readStored(ctx context.Context, name *string) (documents.
 
 	stored, err := s.jobs.documents.Read(ctx, fleet.ScriptDocument, name)
 	if err != nil && ctx.Err() != nil {
-		err = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
+		err = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status").Says(fault.NoController)
 	}
 	return stored, err
 }
@@ -100,7 +100,7 @@ func (s scriptService) readHistory(ctx context.Context, name string) ([]*jobv1.L
 	switch {
 	case fault.KindOf(err) == fault.Unavailable:
 		return nil, fault.New(fault.Unavailable, "the script %s is kept by the controllers, but %s", name, fault.Of(err).Message).
-			Try("warren status; starter scripts and warren run --script FILE need no controller")
+			Try("warren status; starter scripts and warren run --script FILE need no controller").Says(fault.NoController)
 	case err != nil:
 		return nil, err
 	case len(stored.Versions) == 0:
@@ -115,7 +115,7 @@ func (s scriptService) readHistory(ctx context.Context, name string) ([]*jobv1.L
 }
 
 func noScriptError(name string) error {
-	return fault.New(fault.NotFound, "there is no script %.70q in the library", name).Try("warren script list")
+	return fault.New(fault.NotFound, "there is no script %.70q in the library", name).Try("warren script list").Says(fault.NoSuchName, name)
 }
 
 // List implements ScriptService.
@@ -156,9 +156,11 @@ func pickVersion(versions []*jobv1.LibraryScript, version uint64) (*jobv1.Librar
 	i := slices.IndexFunc(versions, func(v *jobv1.LibraryScript) bool { return v.GetVersion() == cmp.Or(version, newest.GetVersion()) })
 	switch {
 	case i < 0:
-		return nil, fault.New(fault.NotFound, "the library has no version %d of %s", version, newest.GetName()).Try("warren script history %s", newest.GetName())
+		return nil, fault.New(fault.NotFound, "the library has no version %d of %s", version, newest.GetName()).Try("warren script history %s", newest.GetName()).
+			Says(fault.Gone)
 	case versions[i].GetRemoved():
-		return nil, fault.New(fault.NotFound, "%s has removed the script %s", versions[i].GetAuthor(), newest.GetName()).Try("warren script history %s", newest.GetName())
+		return nil, fault.New(fault.NotFound, "%s has removed the script %s", versions[i].GetAuthor(), newest.GetName()).Try("warren script history %s", newest.GetName()).
+			Says(fault.Gone)
 	}
 	return versions[i], nil
 }
@@ -231,9 +233,10 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	next.Name = cmp.Or(req.GetName(), next.GetName())
 	switch {
 	case next.GetName() == "":
-		return nil, fault.New(fault.Invalid, "the script needs a name of a-z, 0-9 and -").Try("--name NAME, or name: in its header")
+		return nil, fault.New(fault.Invalid, "the script needs a name of a-z, 0-9 and -").Try("--name NAME, or name: in its header").Says(fault.BadName, next.GetName())
 	case script.Starter(next.GetName()) != nil:
-		return nil, fault.New(fault.Conflict, "%s is a starter script, which is built in", next.GetName()).Try("another name for your copy")
+		return nil, fault.New(fault.Conflict, "%s is a starter script, which is built in", next.GetName()).Try("another name for your copy").
+			Says(fault.StarterScript, next.GetName())
 	}
 
 	w, err := s.jobs.documents.NewWriter(ctx, document.Draft{Kind: fleet.ScriptDocument, Name: next.GetName()})
@@ -304,9 +307,10 @@ func checkMayReplaceScript(old *fleetv1.DocumentVersion, author trust.Technician
 	case old == nil:
 	case owner != author.Name && !author.Admin:
 		return fault.New(fault.Denied, "the script %s belongs to %s", name, owner).Because(client.OthersScript).
-			Try("ask %s or an admin, or save a copy under another name", owner)
+			Try("ask %s or an admin, or save a copy under another name", owner).Says(fault.BelongsTo, owner)
 	case owner != author.Name && !req.GetTakeOver():
-		return fault.New(fault.Conflict, "the script %s belongs to %s, and saving it would make you its owner", name, owner).Try("--take-over")
+		return fault.New(fault.Conflict, "the script %s belongs to %s, and saving it would make you its owner", name, owner).Try("--take-over").
+			Says(fault.BelongsTo, owner)
 	}
 	return nil
 }
@@ -318,7 +322,8 @@ func (s scriptService) Remove(ctx context.Context, req *jobv1.RemoveScriptReques
 		return nil, err
 	}
 	if v.GetStarter() {
-		return nil, fault.New(fault.Conflict, "%s is a starter script, which is built in and cannot be removed", v.GetName()).Try("warren script list")
+		return nil, fault.New(fault.Conflict, "%s is a starter script, which is built in and cannot be removed", v.GetName()).Try("warren script list").
+			Says(fault.StarterScript, v.GetName())
 	}
 
 	w, err := s.jobs.documents.NewWriter(ctx, document.Draft{Kind: fleet.ScriptDocument, Name: v.GetName(), Deleted: true})

@@ -43,7 +43,7 @@ func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (selection 
 		words = append(words, strings.TrimSpace(word))
 	}
 	if len(words) == 0 || slices.Contains(words, "") { // an unset shell variable gives an empty word
-		return selection, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
+		return selection, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines").Says(fault.NoDevicesNamed)
 	}
 
 	finder := js.devices.Finder(ctx)
@@ -94,7 +94,8 @@ func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (selection 
 	if spec.GetContinuous() && onlyPolled {
 		selection.scope, err = js.deviceScope(ctx, finder, words, polled, spec.GetWork())
 	} else if spec.GetContinuous() && len(polled) > 0 {
-		err = fault.New(fault.Invalid, "%q is a device without an agent, which a continuous job cannot include", polled[0].Record.GetName()).Try("again without --continuous")
+		err = fault.New(fault.Invalid, "%q is a device without an agent, which a continuous job cannot include", polled[0].Record.GetName()).Try("again without --continuous").
+			Says(fault.CannotFollow, polled[0].Record.GetName())
 	} else if spec.GetContinuous() {
 		selection.scope, err = buildScope(&jobv1.Scope{}, finder.Saved, words, js.addMember)
 	} else if len(found)+len(polled) == 0 {
@@ -173,7 +174,8 @@ func buildScope(s *jobv1.Scope, saved map[string]string, words []string, add sco
 			s.All = true
 			terms = append(terms, query)
 		case saved[word] != "":
-			return nil, fault.New(fault.Invalid, "the saved search %q is free text, which a continuous job cannot follow", word).Try("a tag, or a CEL expression")
+			return nil, fault.New(fault.Invalid, "the saved search %q is free text, which a continuous job cannot follow", word).Try("a tag, or a CEL expression").
+				Says(fault.CannotFollow, word)
 		default:
 			term, err := add(s, word)
 			if err != nil {

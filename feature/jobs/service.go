@@ -51,7 +51,8 @@ func (js *Jobs) listAllJobs(ctx context.Context, store jobv1connect.JobStoreServ
 }
 
 func incompleteListError(stored *jobv1.StoredJobs) error {
-	return fault.New(fault.Unavailable, "it is not certain which jobs there are: %s", stored.GetWarning()).Try("again in a moment, then warren status")
+	return fault.New(fault.Unavailable, "it is not certain which jobs there are: %s", stored.GetWarning()).Try("again in a moment, then warren status").
+		Says(fault.ControllerNotReady)
 }
 
 // resolveDeviceID returns the ID of the named device, which may be revoked or have no agent. It
@@ -121,7 +122,7 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	req.ManyDevices = true
 	stored, err := js.jobStore().List(listCtx, req)
 	if err != nil && listCtx.Err() != nil {
-		err = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
+		err = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status").Says(fault.NoController)
 	}
 
 	switch {
@@ -277,7 +278,8 @@ func (js *Jobs) targetName(id identity.NodeID) string {
 }
 
 func unverifiedJobError(err error) error {
-	return fault.New(fault.Conflict, "a controller sent a job that this machine cannot verify: %w", err).Try("again in a moment, then warren audit verify")
+	return fault.New(fault.Conflict, "a controller sent a job that this machine cannot verify: %w", err).Try("again in a moment, then warren audit verify").
+		Says(fault.ControllerWrong)
 }
 
 // verifyJob checks the signed manifest of a stored job, and returns the job as users see it. Every

@@ -65,7 +65,7 @@ func (js *Jobs) checkTrigger(ctx context.Context, t *jobv1.Trigger) error {
 
 	// The rules are YAML text. Look for an entry "alert: NAME", with or without quotes.
 	if found, _ := regexp.MatchString(`\balert["']?\s*:\s*["']?`+regexp.QuoteMeta(t.GetAlert())+`(["'\s,}]|$)`, rules.GetText()); !found {
-		return fault.New(fault.NotFound, "there is no alert rule %.70q", t.GetAlert()).Try("warren alerts rules show")
+		return fault.New(fault.NotFound, "there is no alert rule %.70q", t.GetAlert()).Try("warren alerts rules show").Says(fault.NoSuchName, t.GetAlert())
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func (js *Jobs) storeJob(ctx context.Context, d *jobDraft) (*jobv1.Job, error) {
 
 	if len(draft.Body) > kind.MaxBody && len(j.Signed.GetEarlier()) > 0 {
 		return nil, fault.New(fault.Conflict, "job %s cannot keep its other machines and their results, since it would be larger than %d KiB", j.ID.Short(), kind.MaxBody>>10).
-			Try("warren job create for the machines that warren job show %s lists as not done, or again without --failed", j.ID.Short())
+			Try("warren job create for the machines that warren job show %s lists as not done, or again without --failed", j.ID.Short()).Says(fault.JobTooLarge)
 	}
 	if len(draft.Body) > kind.MaxBody {
 		cause := "its secrets sealed to"
@@ -94,7 +94,7 @@ func (js *Jobs) storeJob(ctx context.Context, d *jobDraft) (*jobv1.Job, error) {
 			cause = "the names of its"
 		}
 		return nil, fault.New(fault.Invalid, "with %s %d machines, the job is larger than %d KiB", cause, len(j.Targets), kind.MaxBody>>10).
-			Try("several jobs for fewer machines")
+			Try("several jobs for fewer machines").Says(fault.JobTooLarge)
 	}
 
 	if j.GetExpires() != 0 {
@@ -133,13 +133,13 @@ func (js *Jobs) fetchJobToChange(ctx context.Context, req *jobv1.JobRequest) (*v
 	case err != nil:
 		return nil, err
 	case len(req.GetDigest()) > 0 && !bytes.Equal(req.GetDigest(), j.response.GetJob().GetDigest()):
-		return nil, fault.New(fault.Conflict, "job %s has changed since it was shown, so nothing was signed", j.ID.Short()).Try("again")
+		return nil, fault.New(fault.Conflict, "job %s has changed since it was shown, so nothing was signed", j.ID.Short()).Try("again").Says(fault.ChangedSinceShown)
 	}
 	return j, nil
 }
 
 func alreadyEndedError(j *jobv1.Job) error {
-	return fault.New(fault.Conflict, "job %.8s has already ended", j.GetId()).Try("warren job show %.8s", j.GetId())
+	return fault.New(fault.Conflict, "job %.8s has already ended", j.GetId()).Try("warren job show %.8s", j.GetId()).Says(fault.DoneAlready)
 }
 
 // attachDocument stores body as a document that belongs to a job, such as its approval or
@@ -189,7 +189,8 @@ func (s jobService) Cancel(ctx context.Context, req *jobv1.JobRequest) (*jobv1.J
 	}
 	shown := j.response.GetJob()
 	if !person.Admin && !bytes.Equal(person.Key, j.GetAuthor()) {
-		return nil, fault.New(fault.Denied, "job %s belongs to %s", j.ID.Short(), shown.GetAuthor()).Try("ask %s or an admin", shown.GetAuthor())
+		return nil, fault.New(fault.Denied, "job %s belongs to %s", j.ID.Short(), shown.GetAuthor()).Try("ask %s or an admin", shown.GetAuthor()).
+			Says(fault.BelongsTo, shown.GetAuthor())
 	}
 
 	cancellation, err := j.Cancel(key)
@@ -234,7 +235,8 @@ func (js *Jobs) cancelOnMachines(ctx context.Context, results []*jobv1.Result, c
 			ctx, stop := context.WithTimeout(ctx, directory.RequiredWait)
 			defer stop()
 			if (machineClient{js}).Cancel(ctx, node, cancellation) != nil {
-				return fault.New(fault.Unavailable, "not every machine took the cancellation; %s did not", js.targetName(node)).Try("again once it is online")
+				return fault.New(fault.Unavailable, "not every machine took the cancellation; %s did not", js.targetName(node)).Try("again once it is online").
+					Says(fault.CancelMissed, js.targetName(node))
 			}
 			return nil
 		})
@@ -259,7 +261,7 @@ func (s jobService) Approve(ctx context.Context, req *jobv1.JobRequest) (*jobv1.
 	case shown.GetState() != jobv1.JobState_JOB_STATE_NEEDS_APPROVAL || j.full == nil:
 		return nil, client.NoApprovalNeeded(shown)
 	case bytes.Equal(admin.Key, j.GetAuthor()):
-		return nil, fault.New(fault.Denied, "job %s is your own, and needs the signature of another admin", j.ID.Short()).Try("warren technicians")
+		return nil, fault.New(fault.Denied, "job %s is your own, and needs the signature of another admin", j.ID.Short()).Try("warren technicians").Says(fault.OwnRequest)
 	}
 
 	signatures := identity.Countersign(j.full.Signed.GetManifest(), key).GetSignatures()
@@ -415,7 +417,7 @@ func (d *jobDraft) setRerunTargets(ctx context.Context, id job.ID, devices []tru
 	}
 
 	if len(devices)+len(polled) == 0 && d.Manifest.GetScope() == nil {
-		return fault.New(fault.Conflict, "job %s has no machine left to run on", id.Short()).Try("warren job show %s", id.Short())
+		return fault.New(fault.Conflict, "job %s has no machine left to run on", id.Short()).Try("warren job show %s", id.Short()).Says(fault.NoMachinesLeft)
 	}
 	slices.SortFunc(devices, func(a, b trust.Device) int { return strings.Compare(a.Name, b.Name) })
 	d.setTargets(devices, polled)
@@ -428,17 +430,19 @@ func (j *verifiedJob) checkRepeatable(technician trust.Technician, req *jobv1.Ag
 	shown := j.response.GetJob()
 	switch {
 	case j.GetDirect():
-		return fault.New(fault.Conflict, "controllers keep only the results of job %s, not what it ran", id).Try("warren run")
+		return fault.New(fault.Conflict, "controllers keep only the results of job %s, not what it ran", id).Try("warren run").Says(fault.JobNotKept)
 	case j.full == nil:
-		return fault.New(fault.Denied, "you may not run jobs as %s on the machines of job %s", j.GetUser(), id).Try("ask %s or an admin", shown.GetAuthor())
+		return fault.New(fault.Denied, "you may not run jobs as %s on the machines of job %s", j.GetUser(), id).Try("ask %s or an admin", shown.GetAuthor()).
+			Says(fault.NotGranted)
 	case req.GetNow() && !j.Schedule.Recurs():
 		return notRecurringError(j.ID)
 	case req.GetNow() && shown.GetState() != jobv1.JobState_JOB_STATE_RUNNING:
 		// A running job cannot be repeated. A job that waits can be, but only by its author.
 	case shown.GetState() == jobv1.JobState_JOB_STATE_RUNNING, !dispatch.Ended(shown.GetState()) && !bytes.Equal(technician.Key, j.GetAuthor()):
-		return fault.New(fault.Conflict, "job %s has not ended", id).Try("again when it has, or warren job cancel %s", id)
+		return fault.New(fault.Conflict, "job %s has not ended", id).Try("again when it has, or warren job cancel %s", id).Says(fault.JobRunning)
 	case req.GetFailed() && job.Lasting(j.Manifest):
-		return fault.New(fault.Invalid, "--failed is not for checks, remediations and continuous jobs that run once").Try("warren job again %s, or warren run on the machines that failed", id)
+		return fault.New(fault.Invalid, "--failed is not for checks, remediations and continuous jobs that run once").Try("warren job again %s, or warren run on the machines that failed", id).
+			Says(fault.OnlyWholeAgain)
 	}
 	return checkSameSecrets(j.ID, j.full.Work, req)
 }
@@ -454,7 +458,7 @@ func checkSameSecrets(id job.ID, work *jobv1.Work, req *jobv1.AgainRequest) erro
 	case len(needed) == 0 && len(req.GetSecrets()) > 0:
 		return fault.New(fault.Invalid, "job %s has no secrets", id.Short()).Try("again without --secret")
 	case !slices.Equal(needed, slices.Sorted(maps.Keys(req.GetSecrets()))):
-		return fault.New(fault.Invalid, "job %s needs its secrets again", id.Short()).Try("--secret %s", strings.Join(needed, " --secret "))
+		return fault.New(fault.Invalid, "job %s needs its secrets again", id.Short()).Try("--secret %s", strings.Join(needed, " --secret ")).Says(fault.SecretMissing)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func (d *jobDraft) checkOutdatedUpdateFirst() error {
 		return nil
 	}
 	return fault.New(fault.Unavailable, "other machines can be updated once every machine has warren %s or later, but %s", command.PreviousRelease, fault.RunOlder(outdated)).
-		Because("early").Try("warren update %s -- FILE, with the package of %s; or warren revoke %[1]s", outdated[0], command.PreviousRelease)
+		Because("early").Try("warren update %s -- FILE, with the package of %s; or warren revoke %[1]s", outdated[0], command.PreviousRelease).Says(fault.MembersOutdated)
 }
 
 // updatedNode implements update.Node. An update runs in a process of its own, and reaches the node

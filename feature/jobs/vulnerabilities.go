@@ -43,7 +43,8 @@ func (s patchService) Vulnerabilities(ctx context.Context, query *jobv1.Vulnerab
 	case err != nil:
 		return nil, err
 	case !matchesRequest(out.GetReport(), req):
-		return nil, fault.New(fault.Unavailable, "the controller has answered about machines that it was not asked for").Try("warren controllers")
+		return nil, fault.New(fault.Unavailable, "the controller has answered about machines that it was not asked for").Try("warren controllers").
+			Says(fault.ControllerWrong)
 	}
 
 	out.NoAccess = uint32(len(req.GetNodes()) - len(out.GetReport().GetMachines()))
@@ -105,7 +106,8 @@ func vulnerabilitiesCSV(report *fleetv1.VulnerabilityReport, rowKind string) ([]
 		rows += len(finding.GetMachines())
 	}
 	if rows > maxCSVRows {
-		return nil, fault.New(fault.Invalid, "the spreadsheet would have %d rows, and may have at most %d", rows, maxCSVRows).Try("fewer machines, one customer, or --exploited")
+		return nil, fault.New(fault.Invalid, "the spreadsheet would have %d rows, and may have at most %d", rows, maxCSVRows).Try("fewer machines, one customer, or --exploited").
+			Says(fault.TableTooLarge)
 	}
 	return patch.FindingsCSV(report), nil
 }
@@ -121,7 +123,7 @@ func (s patchService) PlanFix(ctx context.Context, query *jobv1.VulnerabilityQue
 		return nil, err
 	}
 	if len(found.GetReport().GetMachines()) == 0 && found.GetNoAccess() == 0 {
-		return nil, fault.New(fault.NotFound, "no managed machine matches").Try("warren devices")
+		return nil, fault.New(fault.NotFound, "no managed machine matches").Try("warren devices").Says(fault.NoMatch)
 	}
 
 	plan, err := patch.PlanFix(found.GetReport(), directory.MaxSelector)

@@ -46,7 +46,7 @@ type sleeper struct {
 // Wake implements WakeService.
 func (s wakeService) Wake(ctx context.Context, req *jobv1.WakeRequest) (*jobv1.WakeResponse, error) {
 	if len(req.GetSelector()) == 0 {
-		return nil, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
+		return nil, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines").Says(fault.NoDevicesNamed)
 	}
 
 	sleepers, polled, err := s.jobs.planWake(ctx, req)

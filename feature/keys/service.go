@@ -42,7 +42,7 @@ func (k *keys) keyState(ctx context.Context) (*warrenv1.KeyState, error) {
 }
 
 func noPassphraseError(name string) error {
-	return fault.New(fault.Conflict, "the key of %s has no passphrase", name).Try("warren technicians passphrase, to set one")
+	return fault.New(fault.Conflict, "the key of %s has no passphrase", name).Try("warren technicians passphrase, to set one").Says(fault.NoPassphrase)
 }
 
 // Unlock implements KeyService.
@@ -138,7 +138,8 @@ func (k *keys) changePassphrase(ctx context.Context, req *warrenv1.KeyRequest) e
 	case err != nil:
 		return err
 	case t.ServiceAccount:
-		return fault.New(fault.Denied, "%s is a service account, and nobody would be there to unlock its key", t.Name).Try("protect the state folder instead")
+		return fault.New(fault.Denied, "%s is a service account, and nobody would be there to unlock its key", t.Name).Try("protect the state folder instead").
+			Says(fault.ServiceAccount, t.Name)
 	case next == "" && keyFile.Sealed == nil:
 		return noPassphraseError(t.Name)
 	}

@@ -76,7 +76,7 @@ func (m *monitor) deliveryProblems(ctx context.Context) []problem.Problem {
 // fetchFailures asks a controller which deliveries fail. It ignores the cancellation of ctx,
 // because its result is cached for other callers too.
 func (m *monitor) fetchFailures(ctx context.Context) (*fleetv1.DeliveryFailures, error) {
-	errNoAnswer := fault.New(fault.Unavailable, "no controller has answered").Try("again in a moment, then warren controllers")
+	errNoAnswer := fault.New(fault.Unavailable, "no controller has answered").Try("again in a moment, then warren controllers").Says(fault.NoController)
 	if m.controller == nil && !m.controllers.Reachable() {
 		return nil, errNoAnswer
 	}
@@ -86,7 +86,7 @@ func (m *monitor) fetchFailures(ctx context.Context) (*fleetv1.DeliveryFailures,
 	failures, err := controller.Client(m.controllers, fleetv1connect.NewNotifyServiceClient).ListFailures(ctx, &fleetv1.ListFailuresRequest{})
 	switch {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		return nil, fault.New(fault.Unavailable, "the controller runs an older version of warren").Try("upgrade the controllers")
+		return nil, fault.New(fault.Unavailable, "the controller runs an older version of warren").Try("upgrade the controllers").Says(fault.ControllersOutdated)
 	case err != nil && ctx.Err() != nil:
 		return nil, errNoAnswer
 	}

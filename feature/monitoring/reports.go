@@ -31,7 +31,7 @@ func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequ
 	if err := m.caller.Reader(ctx); err != nil {
 		return nil, err
 	}
-	return report.Render(ctx, report.Source{
+	rendered, err := report.Render(ctx, report.Source{
 		Mesh:       m.machine.MeshName,
 		Search:     m.devices.SearchAll,
 		Catalog:    controller.Client(m.controllers, fleetv1connect.NewCatalogServiceClient),
@@ -40,6 +40,10 @@ func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequ
 		Summaries:  controller.Client(m.controllers, fleetv1connect.NewSummaryServiceClient),
 		CheckMoves: func(machines []*fleetv1.SearchHit, since time.Time) error { return m.checkMoves(ctx, machines, since) },
 	}, req, time.Now())
+	if f := fault.Of(err); f != nil && f.Kind == fault.Unavailable && f.Said.Code == "" {
+		return nil, f.Says(fault.NoController) // package report has no codes, and asks only controllers
+	}
+	return rendered, err
 }
 
 // checkMoves implements report.Source.CheckMoves. It fails if a machine has changed its customer
@@ -61,7 +65,7 @@ func (m *monitor) checkMoves(ctx context.Context, machines []*fleetv1.SearchHit,
 		id, _ := identity.ParseNodeID(hit.GetRecord().GetId()) // a device without an agent has no moves
 		if slices.ContainsFunc(moves[id], distortsReport) {
 			return fault.New(fault.Unavailable, "%s has changed its customer in this period, which the report can tell apart once every controller is upgraded, but %s",
-				hit.GetRecord().GetName(), fault.RunOlder(oldControllers)).Try("upgrade %s", oldControllers[0])
+				hit.GetRecord().GetName(), fault.RunOlder(oldControllers)).Try("upgrade %s", oldControllers[0]).Says(fault.ControllersOutdated)
 		}
 	}
 	return nil
@@ -192,7 +196,7 @@ func (s reportService) DeleteSchedule(ctx context.Context, req *fleetv1.DeleteRe
 	case err == nil:
 		return s.scheduleOf(doc), nil
 	case fault.KindOf(err) == fault.NotFound:
-		return nil, fault.New(fault.NotFound, "there is no schedule named %q", req.GetName()).Try("warren report schedules")
+		return nil, fault.New(fault.NotFound, "there is no schedule named %q", req.GetName()).Try("warren report schedules").Says(fault.NoSuchName, req.GetName())
 	}
 	return nil, err
 }

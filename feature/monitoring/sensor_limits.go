@@ -69,7 +69,8 @@ func (m *monitor) checkSensorValue(ctx context.Context, rule string, targets map
 		// Refuse the name only if the list of names is neither empty nor possibly incomplete.
 		if len(names) > 0 && len(names) < maxValueNames && !slices.Contains(names, value) {
 			const maxNamed = 12
-			return fault.New(fault.NotFound, "%s named %q", message, value).Try("one of %s", strings.Join(names[:min(len(names), maxNamed)], ", "))
+			return fault.New(fault.NotFound, "%s named %q", message, value).Try("one of %s", strings.Join(names[:min(len(names), maxNamed)], ", ")).
+				Says(fault.NoSuchName, value)
 		}
 	}
 	return nil

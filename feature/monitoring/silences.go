@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -92,7 +93,8 @@ func (s silenceService) checkRequest(ctx context.Context, durationMs int64, reas
 	case durationMs < 0 || durationMs > maxSilence.Milliseconds():
 		return trust.Technician{}, fault.New(fault.Invalid, "the duration must be positive and at most a year").Try("2h, or 7d")
 	case !identity.ValidText(reason, maxSilenceReason):
-		return trust.Technician{}, fault.New(fault.Invalid, "the reason must be one line of at most %d bytes", maxSilenceReason).Try("a shorter one")
+		return trust.Technician{}, fault.New(fault.Invalid, "the reason must be one line of at most %d bytes", maxSilenceReason).Try("a shorter one").
+			Says(fault.ReasonTooLong, strconv.Itoa(maxSilenceReason))
 	}
 
 	author, err := s.monitor.caller.Who(ctx)
@@ -123,7 +125,7 @@ func (m *monitor) checkTakesEffect(ctx context.Context, author trust.Technician,
 	case hasEffect && len(effective.GetMachines()) == len(silence.GetMachines()):
 		return nil
 	case !rights.Write.None() && !fleet.MonitorWriteAllows(silence, now.UnixMilli()):
-		return fault.New(fault.Denied, "%s can silence this alert for at most a day", author.Name).Try("a shorter time")
+		return fault.New(fault.Denied, "%s can silence this alert for at most a day", author.Name).Try("a shorter time").Says(fault.ShortSilencesOnly)
 	}
 	return caller.ReadOnly(author)
 }
@@ -152,7 +154,7 @@ func (s silenceService) silenceAlert(ctx context.Context, kind fleetv1.SilenceKi
 		return nil, err
 	}
 	if kind == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT && alert.GetResolvedAt() != 0 {
-		return nil, fault.New(fault.Conflict, "alert %s is already resolved", alert.GetId()).Try("warren alerts")
+		return nil, fault.New(fault.Conflict, "alert %s is already resolved", alert.GetId()).Try("warren alerts").Says(fault.AlertOver)
 	}
 
 	existing, now, err := m.readSilences(ctx)
@@ -280,9 +282,9 @@ func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.Maintenanc
 	case err != nil:
 		return nil, err
 	case req.GetStart() > now.Add(maxSilence).UnixMilli():
-		return nil, fault.New(fault.Invalid, "the window would begin more than a year from now").Try("an earlier start")
+		return nil, fault.New(fault.Invalid, "the window would begin more than a year from now").Try("an earlier start").Says(fault.TooFarAhead, "365")
 	case req.GetEvery() == "" && window.GetEnd() <= now.UnixMilli():
-		return nil, fault.New(fault.Invalid, "the window would already be over").Try("a later start")
+		return nil, fault.New(fault.Invalid, "the window would already be over").Try("a later start").Says(fault.TimePassed)
 	}
 
 	result := storedSilence{window, &fleetv1.DocumentVersion{Author: author.Name, Time: now.UnixMilli()}}
@@ -311,7 +313,7 @@ func checkRecurrence(window *fleetv1.Silence, now time.Time) error {
 // machines now. It refuses a word that matches no device which the author may silence.
 func (m *monitor) setWindowTargets(ctx context.Context, author trust.Technician, window *fleetv1.Silence, selector []string) error {
 	if len(selector) == 0 || slices.ContainsFunc(selector, func(word string) bool { return strings.TrimSpace(word) == "" }) {
-		return fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, site:S or customer:C")
+		return fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, site:S or customer:C").Says(fault.NoDevicesNamed)
 	}
 
 	// maySilence holds the members on which the author's silences take effect, by NodeID.
@@ -342,10 +344,10 @@ func (m *monitor) setWindowTargets(ctx context.Context, author trust.Technician,
 			return err
 		}
 		if len(devices) == 0 {
-			return fault.New(fault.NotFound, "no machine matches %.80q", word).Try("warren devices")
+			return fault.New(fault.NotFound, "no machine matches %.80q", word).Try("warren devices").Says(fault.NoSuchName, word)
 		}
 		if devices = slices.DeleteFunc(devices, isForbidden); len(devices) == 0 {
-			return fault.New(fault.Denied, "the policy grants you no access to %.80q", word).Try("ask an admin")
+			return fault.New(fault.Denied, "the policy grants you no access to %.80q", word).Try("ask an admin").Says(fault.NotGranted)
 		}
 
 		for _, d := range devices {
@@ -367,7 +369,8 @@ func (m *monitor) setWindowTargets(ctx context.Context, author trust.Technician,
 		*list = slices.Compact(*list)
 	}
 	if n := len(window.GetMachines()); n > maxSilencedMachines {
-		return fault.New(fault.Invalid, "the selector names %d machines, but a window may list at most %d", n, maxSilencedMachines).Try("tag:T, site:S, customer:C, or the name of a source")
+		return fault.New(fault.Invalid, "the selector names %d machines, but a window may list at most %d", n, maxSilencedMachines).Try("tag:T, site:S, customer:C, or the name of a source").
+			Says(fault.TooMany, strconv.Itoa(maxSilencedMachines))
 	}
 	return nil
 }
@@ -445,7 +448,7 @@ func (s silenceService) End(ctx context.Context, req *fleetv1.EndSilenceRequest)
 	})
 	switch {
 	case len(found) == 0:
-		return nil, fault.New(fault.NotFound, "no silence has the id %.40q", req.GetId()).Try("warren alerts silences")
+		return nil, fault.New(fault.NotFound, "no silence has the id %.40q", req.GetId()).Try("warren alerts silences").Says(fault.Gone)
 	case len(found) > 1:
 		return nil, fault.New(fault.Invalid, "%d entries match %q", len(found), req.GetId()).Try("an id from warren alerts silences")
 	}

@@ -95,7 +95,8 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 	// admin, and an admin's if the caller is a manager.
 	otherSide := slices.DeleteFunc(rule.GetAdjustments(), func(a *fleetv1.Adjustment) bool { return !isTargeted(a) || a.GetDelegated() != who.Admin })
 	if !who.Admin && isRemoval && len(otherSide) > 0 {
-		return nil, fault.New(fault.Denied, "an admin has adjusted %s for %s", rule.GetRule(), otherSide[0].GetTarget()).Try("setting another value, or ask an admin")
+		return nil, fault.New(fault.Denied, "an admin has adjusted %s for %s", rule.GetRule(), otherSide[0].GetTarget()).Try("setting another value, or ask an admin").
+			Says(fault.SetByAdmin)
 	}
 
 	// Replace the targeted adjustments in the caller's document. The callback runs again if
@@ -143,7 +144,7 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 
 	if err == nil && isRemoval && len(rule.GetAdjustments()) == 0 {
 		err = fault.New(fault.NotFound, "%s is not adjusted for %.80s", rule.GetRule(), cmp.Or(strings.Join(req.GetSelector(), " "), "everything")).
-			Try("warren alerts thresholds %s", rule.GetRule())
+			Try("warren alerts thresholds %s", rule.GetRule()).Says(fault.DoneAlready)
 	}
 	return out, err
 }
@@ -187,7 +188,7 @@ func (m *monitor) customerOfTargets(ctx context.Context, who trust.Technician, r
 		code = cmp.Or(code, customerByTarget[on])
 		if customerByTarget[on] != code || !who.Manages(code) {
 			return "", fault.New(fault.Denied, "a manager sets thresholds for one of their customers at a time, or for its sites and devices").
-				Try("--on customer:%s", who.Mandates[0].Customer)
+				Try("--on customer:%s", who.Mandates[0].Customer).Says(fault.ChooseCustomer)
 		}
 	}
 	return code, nil
@@ -204,7 +205,7 @@ func findRule(rules []*fleetv1.RuleThreshold, name string, includeMissing bool) 
 		return strings.EqualFold(r.GetRule(), name) && (includeMissing || !r.GetMissing())
 	})
 	if i < 0 {
-		return nil, fault.New(fault.NotFound, "no alert rule is named %.70q", name).Try("warren alerts thresholds")
+		return nil, fault.New(fault.NotFound, "no alert rule is named %.70q", name).Try("warren alerts thresholds").Says(fault.NoSuchName, name)
 	}
 	return rules[i], nil
 }
@@ -222,12 +223,14 @@ func parseAdjustment(rule *fleetv1.RuleThreshold, text string) (*fleetv1.Adjustm
 	value, err := strconv.ParseFloat(strings.TrimSpace(strings.TrimSuffix(text, strings.ToLower(rule.GetUnit()))), 64)
 	isValid := err == nil && value >= rule.GetMin() && value <= rule.GetMax()
 	if !isValid && rule.GetSensorLimit() {
-		return nil, fault.New(fault.Invalid, "the limit of %s is a number, not %.40q", rule.GetRule(), text).Try("a number without a unit, such as 8 or 7.5; warren device SENSOR shows its values")
+		return nil, fault.New(fault.Invalid, "the limit of %s is a number, not %.40q", rule.GetRule(), text).Try("a number without a unit, such as 8 or 7.5; warren device SENSOR shows its values").
+			Says(fault.NotANumber, text)
 	}
 	if !isValid {
 		return nil, fault.New(fault.Invalid, "the threshold of %s is a number from %s to %s, not %.40q", rule.GetRule(),
 			fleet.FormatQuantity(rule.GetMin(), rule.GetUnit()), fleet.FormatQuantity(rule.GetMax(), rule.GetUnit()), text).
-			Try("%v, which is the default, or off", rule.GetDefaultValue())
+			Try("%v, which is the default, or off", rule.GetDefaultValue()).
+			Says(fault.BadThreshold, fleet.FormatQuantity(rule.GetMin(), rule.GetUnit()), fleet.FormatQuantity(rule.GetMax(), rule.GetUnit()))
 	}
 	return &fleetv1.Adjustment{Value: &value}, nil
 }
@@ -257,7 +260,7 @@ func (m *monitor) resolveTargets(ctx context.Context, rule *fleetv1.RuleThreshol
 			targets[fleet.OnCustomer+code] = fleet.OnCustomer + code
 			continue
 		} else if strings.TrimSpace(word) == "" || isCustomer && code == "" || word == fleet.OnSite {
-			return nil, fault.New(fault.Invalid, "the selector is empty").Try("a device, site:S or customer:C, or no --on for everything")
+			return nil, fault.New(fault.Invalid, "the selector is empty").Try("a device, site:S or customer:C, or no --on for everything").Says(fault.NoDevicesNamed)
 		}
 
 		devices, err := resolveWord(ctx, finder, word, all)
@@ -284,7 +287,7 @@ func singleTarget(word string, devices []search.Device) (on, target string, _ er
 
 	switch sites = slices.Compact(sites); {
 	case len(devices) == 0:
-		return "", "", fault.New(fault.NotFound, "no machine matches %.80q", word).Try("warren devices")
+		return "", "", fault.New(fault.NotFound, "no machine matches %.80q", word).Try("warren devices").Says(fault.NoSuchName, word)
 	case strings.HasPrefix(word, fleet.OnCustomer):
 		on = fleet.OnCustomer + identity.CustomerCode(devices[0].Record.GetCustomer())
 		return on, on, nil
@@ -293,10 +296,10 @@ func singleTarget(word string, devices []search.Device) (on, target string, _ er
 	case strings.HasPrefix(word, fleet.OnSite) && len(sites) == 1:
 		return sites[0], sites[0], nil
 	case strings.HasPrefix(word, fleet.OnSite):
-		return "", "", fault.New(fault.Invalid, "%d customers have the %.80s", len(sites), word).Try("%q", sites[0])
+		return "", "", fault.New(fault.Invalid, "%d customers have the %.80s", len(sites), word).Try("%q", sites[0]).Says(fault.AmbiguousName, word)
 	case len(devices) > 1 || search.GroupMatcher(word) != nil:
 		return "", "", fault.New(fault.Invalid, "a threshold is for one device, a site or a customer, and %.80q is none of them", word).
-			Try("--on for each device, site:S or customer:C")
+			Try("--on for each device, site:S or customer:C").Says(fault.OnePlaceOnly, word)
 	}
 	return fleet.OnDevice + devices[0].Record.GetId(), devices[0].Record.GetName(), nil
 }

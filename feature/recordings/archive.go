@@ -97,7 +97,7 @@ func (a *archiveWriter) addRecording(ctx context.Context, verified *verifiedReco
 	case err != nil:
 		failure := fault.Of(err)
 		return fault.New(failure.Kind, "the recording of session %.8s cannot be saved: %s", description.GetSession(), failure.Message).
-			Try("%s, or --discard-unsaved to erase it all the same", cmp.Or(failure.Hint, "again"))
+			Try("%s, or --discard-unsaved to erase it all the same", cmp.Or(failure.Hint, "again")).Says(fault.RecordingNotSaved, failure.Message)
 	}
 
 	file, err := a.createFile(name+".json", started)

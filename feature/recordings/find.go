@@ -117,10 +117,10 @@ func (r *Recordings) findRecordings(ctx context.Context, req *recordingv1.FindRe
 	return page, nil
 }
 
-// explainCallError returns err unchanged if it already has a hint for the user. It turns any other
-// error into client.Unanswered.
+// explainCallError returns a controller's refusal unchanged. It turns any other error into
+// client.Unanswered.
 func explainCallError(err error) error {
-	if err != nil && fault.Of(err).Hint != "" {
+	if err != nil && fault.Of(err).Hint != "" && fault.Of(err).Reason != client.Unreached {
 		return err
 	}
 	return client.Unanswered(err)

@@ -3,6 +3,7 @@ package recordings
 import (
 	"cmp"
 	"context"
+	"strconv"
 	"strings"
 	"time"
 
@@ -25,7 +26,8 @@ func (s service) List(ctx context.Context, req *recordingv1.ListRecordingsReques
 		return nil, err
 	}
 	if len(req.GetSearch()) > recording.MaxSearch {
-		return nil, fault.New(fault.Invalid, "the text has %d bytes, but a search takes at most %d", len(req.GetSearch()), recording.MaxSearch).Try("a part of it")
+		return nil, fault.New(fault.Invalid, "the text has %d bytes, but a search takes at most %d", len(req.GetSearch()), recording.MaxSearch).Try("a part of it").
+			Says(fault.TextTooLong, strconv.Itoa(recording.MaxSearch))
 	}
 
 	findReq, err := s.resolveSelector(ctx, req.GetSelector())

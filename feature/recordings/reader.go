@@ -80,7 +80,8 @@ func (v *verifiedRecording) checkPlayable() error {
 	case len(v.playable) > 0:
 		return nil
 	case state == stateAltered:
-		return fault.New(fault.Conflict, "a controller has a header for this recording that the device has not signed").Try("warren audit verify")
+		return fault.New(fault.Conflict, "a controller has a header for this recording that the device has not signed").Try("warren audit verify").
+			Says(fault.ControllerWrong)
 	case state == store.Expired:
 		return fault.New(fault.NotFound, "the recording was deleted, since it was older than the mesh keeps them").Try("warren audit for its session")
 	case state == store.NoRoom:
@@ -94,7 +95,7 @@ func (v *verifiedRecording) checkPlayable() error {
 func (c replica) explainError(err error) error {
 	if errors.Is(err, recording.ErrAltered) {
 		return fault.New(fault.Conflict, "the copy of the recording on %s was altered or is damaged, since %w", c.controller, err).
-			Try("check the disk of %s, and who has had access to it", c.controller)
+			Try("check the disk of %s, and who has had access to it", c.controller).Says(fault.RecordingAltered, c.controller)
 	}
 	return explainCallError(err)
 }

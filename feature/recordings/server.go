@@ -71,9 +71,9 @@ func explainStoreError(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		return fault.New(fault.NotFound, "the controller no longer has this recording").Try("warren sessions recordings")
+		return fault.New(fault.NotFound, "the controller no longer has this recording").Try("warren sessions recordings").Says(fault.Gone)
 	}
-	return fault.New(fault.Unavailable, "the controller cannot use its folder of recordings: %w", err).Try("check that folder and its disk")
+	return fault.New(fault.Unavailable, "the controller cannot use its folder of recordings: %w", err).Try("check that folder and its disk").Says(fault.ControllerDisk)
 }
 
 // cleanupLoop regularly deletes expired recordings and measures the store, until ctx ends.

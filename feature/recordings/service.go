@@ -57,14 +57,15 @@ func (s service) findByPrefix(ctx context.Context, typed string) (*verifiedRecor
 	case len(found.recordings) == 1:
 		v := s.verifyReplicas(found.recordings[0])
 		if v.isEmpty() {
-			return nil, fault.New(fault.NotFound, "the session %.40q showed no picture, so it has no recording", typed).Try("warren audit, which says why")
+			return nil, fault.New(fault.NotFound, "the session %.40q showed no picture, so it has no recording", typed).Try("warren audit, which says why").
+				Says(fault.NoPictureShown)
 		}
 		// Check the prefix again, because a controller could answer with a different recording.
 		if strings.HasPrefix(v.id, prefix) || v.header == nil || strings.HasPrefix(v.header.GetSession(), prefix) {
 			return v, nil
 		}
 	}
-	return nil, fault.New(fault.NotFound, "there is no recording %.40q", typed).Try("warren sessions recordings")
+	return nil, fault.New(fault.NotFound, "there is no recording %.40q", typed).Try("warren sessions recordings").Says(fault.Gone)
 }
 
 // Get implements RecordingService. It is not an error if the recording cannot be played. The

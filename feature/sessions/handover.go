@@ -87,7 +87,7 @@ func (s peerOversight) HandOver(ctx context.Context, req *warrenv1.HandOverReque
 	case errors.Is(err, shell.ErrOlderHolder):
 		return nil, fault.New(fault.Conflict, "%w, which cannot hand it over", err).Try("a new terminal, once all on %s have ended", ss.machine.Name())
 	case err != nil:
-		return nil, fault.New(fault.Conflict, "%w", err).Try("warren sessions --all, and then again")
+		return nil, fault.New(fault.Conflict, "%w", err).Try("warren sessions --all, and then again").Says(fault.ChangedSinceShown)
 	}
 
 	ss.auditHandOver(requester, before.GetTerminal(), after.GetTerminal())
@@ -112,7 +112,7 @@ func (ss *Sessions) terminalToHandOver(ctx context.Context, id string, requester
 	owner := all[i].GetOwner()
 	if !requester.Admin && !requester.Key.Equal(ed25519.PublicKey(owner.GetKey())) {
 		return nil, fault.New(fault.Denied, "terminal %.8s belongs to %s, and only its owner or an admin can hand it over", id, owner.GetName()).
-			Try("ask %s, or warren sessions watch %.8s", owner.GetName(), id)
+			Try("ask %s, or warren sessions watch %.8s", owner.GetName(), id).Says(fault.BelongsTo, owner.GetName())
 	}
 	return all[i], nil
 }
@@ -123,13 +123,13 @@ func (ss *Sessions) findNewOwner(name, osUser string) (session.Technician, error
 	plan := ss.machine.Plan().Session
 	i := slices.IndexFunc(plan.Technicians, func(t session.Technician) bool { return t.Name == name })
 	if i < 0 {
-		return session.Technician{}, fault.New(fault.NotFound, "there is no technician %.40q", name).Try("warren technicians")
+		return session.Technician{}, fault.New(fault.NotFound, "there is no technician %.40q", name).Try("warren technicians").Says(fault.NoSuchName, name)
 	}
 
 	newOwner := plan.Technicians[i]
 	if _, err := plan.Authorise(newOwner.Key, "", shell.Verb, osUser); err != nil {
 		return newOwner, fault.New(fault.Denied, "the policy does not grant %s a terminal as %q on %s", name, osUser, ss.machine.Name()).
-			Try("%s", client.ExplainCommand(name, ss.machine.Name(), shell.Verb, osUser))
+			Try("%s", client.ExplainCommand(name, ss.machine.Name(), shell.Verb, osUser)).Says(fault.CannotTakeOver, name, osUser)
 	}
 	return newOwner, nil
 }

@@ -229,7 +229,7 @@ func (s sessionService) End(ctx context.Context, req *warrenv1.EndSessionRequest
 	}
 
 	if !endedTerminal && !endedOutgoing && endedIncoming == nil {
-		return nil, fault.New(fault.NotFound, "there is no open session %s on this machine", id)
+		return nil, fault.New(fault.NotFound, "there is no open session %s on this machine", id).Says(fault.Gone)
 	}
 	return &warrenv1.EndSessionResponse{}, nil
 }

@@ -3,6 +3,7 @@ package sessions
 import (
 	"context"
 	"crypto/ed25519"
+	"strconv"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
@@ -63,7 +64,7 @@ func (s peerOversight) List(ctx context.Context, _ *warrenv1.OverseeRequest) (*w
 		}
 	}
 	if !technician.Admin && len(mayRead) == 0 {
-		return nil, fault.New(fault.Denied, "policy grants this technician nothing on this device")
+		return nil, fault.New(fault.Denied, "policy grants this technician nothing on this device").Says(fault.NotGranted)
 	}
 
 	response := &warrenv1.OverseeResponse{}
@@ -130,7 +131,8 @@ func (s peerOversight) End(ctx context.Context, req *warrenv1.EndAnySessionReque
 		return nil, fault.New(fault.Invalid, "%.40q is not the ID of a session", req.GetId()).Try("warren sessions --all")
 	}
 	if !identity.ValidText(req.GetReason(), maxEndReason) {
-		return nil, fault.New(fault.Invalid, "the reason has to be one line of at most %d bytes", maxEndReason).Try("a shorter one")
+		return nil, fault.New(fault.Invalid, "the reason has to be one line of at most %d bytes", maxEndReason).Try("a shorter one").
+			Says(fault.ReasonTooLong, strconv.Itoa(maxEndReason))
 	}
 
 	reason := session.ReasonAdmin + admin.Name
@@ -139,7 +141,7 @@ func (s peerOversight) End(ctx context.Context, req *warrenv1.EndAnySessionReque
 	}
 	ended, err := s.ss.endServed(ctx, id, reason)
 	if ended == nil {
-		return nil, fault.New(fault.NotFound, "there is no open session %.8s on %s", id, s.ss.machine.Name()).Try("warren sessions --all")
+		return nil, fault.New(fault.NotFound, "there is no open session %.8s on %s", id, s.ss.machine.Name()).Try("warren sessions --all").Says(fault.Gone)
 	}
 	if err != nil {
 		return nil, err

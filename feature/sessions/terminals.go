@@ -246,7 +246,8 @@ func (ss *Sessions) endRemoteTerminal(ctx context.Context, sessionID, device str
 	case t != nil:
 		return true, terminal.End(ctx, ss, t)
 	case len(all.GetUnreachable()) > 0:
-		return false, fault.New(fault.Unavailable, "%s did not answer", strings.Join(all.GetUnreachable(), ", "))
+		return false, fault.New(fault.Unavailable, "%s did not answer", strings.Join(all.GetUnreachable(), ", ")).
+			Says(fault.MachineSilent, strings.Join(all.GetUnreachable(), ", "))
 	}
 	return false, nil
 }

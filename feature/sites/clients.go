@@ -63,7 +63,7 @@ func (s clientService) SetExpiry(ctx context.Context, req *gatewayv1.SetClientEx
 		return nil, fault.New(fault.Invalid, "%q is not a WireGuard client", d.Name).Try("warren gateway clients")
 	case presence.RecordLapsed(d):
 		return nil, fault.New(fault.Conflict, "the record of %q ended on %s and its gateway can no longer renew it", d.Name, d.NotAfter.Format(time.DateOnly)).
-			Try("warren approve %s first", d.Name)
+			Try("warren approve %s first", d.Name).Says(fault.RecordLapsed, d.Name)
 	}
 
 	d.Client = &trust.Client{Gateway: d.Client.Gateway, WireGuard: d.Client.WireGuard, Expires: expiryIn(req.GetExpiresInSeconds())}
@@ -79,7 +79,7 @@ func (s clientService) SetExpiry(ctx context.Context, req *gatewayv1.SetClientEx
 func checkClientLifetime(seconds int64) error {
 	const years = 100
 	if seconds < 0 || seconds > years*366*24*60*60 {
-		return fault.New(fault.Invalid, "a client has to expire within the next %d years, or never", years).Try("--expires 30d")
+		return fault.New(fault.Invalid, "a client has to expire within the next %d years, or never", years).Try("--expires 30d").Says(fault.ExpiryTooFar)
 	}
 	return nil
 }

@@ -83,10 +83,10 @@ func checkNewClient(log *trust.Log, req *gatewayv1.AddClientRequest) error {
 		return err
 	}
 	if d, ok := log.DeviceByName(req.GetName()); ok && !d.Revoked {
-		return fault.New(fault.Conflict, "the mesh already has a device %q", d.Name).Try("another name")
+		return fault.New(fault.Conflict, "the mesh already has a device %q", d.Name).Try("another name").Says(fault.NameInUse, d.Name)
 	}
 	if endpoint := req.GetEndpoint(); endpoint != "" && !isValidEndpoint(withDefaultPort(endpoint, "1")) {
-		return fault.New(fault.Invalid, "%.80q is not an endpoint", endpoint).Try("--endpoint vpn.example.org:51820")
+		return fault.New(fault.Invalid, "%.80q is not an endpoint", endpoint).Try("--endpoint vpn.example.org:51820").Says(fault.BadEndpoint, endpoint)
 	}
 	return checkClientLifetime(req.GetExpiresInSeconds())
 }
@@ -110,7 +110,7 @@ func (st *Sites) gatewayForClient(req *gatewayv1.AddClientRequest) (d trust.Devi
 		}
 		return d, fault.New(fault.Invalid, "%q is not a gateway", d.Name).Try("warren device set %s --gateway --site %s", d.Name, site)
 	case req.GetExit() && site.Exit == nil:
-		return d, fault.New(fault.Invalid, "gateway %q is not an exit", d.Name).Try("warren gateway exit enable --gateway %s", d.Name)
+		return d, fault.New(fault.Invalid, "gateway %q is not an exit", d.Name).Try("warren gateway exit enable --gateway %s", d.Name).Says(fault.NotAnExit, d.Name)
 	}
 	return d, nil
 }
@@ -158,7 +158,8 @@ func (st *Sites) prepareClient(ctx context.Context, c pendingClient) (out *gatew
 		// yet that it is a gateway ("early"), or it denies the request. Any other error counts as
 		// no answer.
 		if cause := fault.Of(err); cause.Reason == "port" || cause.Reason == "early" || cause.Kind == fault.Denied {
-			return nil, fault.New(cause.Kind, "gateway %q cannot take the client: %s", name, cause.Message).Try("%s", cause.Hint).Because(cause.Reason)
+			return nil, fault.New(cause.Kind, "gateway %q cannot take the client: %s", name, cause.Message).Try("%s", cause.Hint).Because(cause.Reason).
+				Says(fault.GatewayRefused, name, cause.Message)
 		}
 		return nil, fault.New(fault.Unavailable, "gateway %q does not answer, and a client can only be added while it is online", name).
 			Try("warren ping %s", name).Says(fault.DeviceSilent, name)
@@ -200,7 +201,7 @@ func (c pendingClient) nodeID() identity.NodeID { return identity.NodeIDOf(c.pre
 func (c pendingClient) draftRecords(log *trust.Log, adminKey ed25519.PrivateKey) (a records.Amendment, after *trust.Log, err error) {
 	ipv4, err := log.FreeIPv4(c.nodeID())
 	if err != nil {
-		return a, nil, fault.New(fault.Conflict, "%w", err).Try("revoke devices that are no longer used")
+		return a, nil, fault.New(fault.Conflict, "%w", err).Try("revoke devices that are no longer used").Says(fault.NoRoom)
 	}
 
 	now := time.Now()

@@ -16,6 +16,7 @@ import (
 	"warren/consensus/trust"
 	"warren/node/documents"
 	"warren/node/fault"
+	"warren/node/names"
 	"warren/node/records"
 	"warren/node/view"
 )
@@ -53,6 +54,11 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 		after, err := amendment.Preview(now.Log)
 		if err != nil {
 			return amendment, err
+		}
+		if req.GetDryRun() { // Amend checks this only for what it signs
+			if err := st.records.CheckNames(ctx, now.Log, after); err != nil {
+				return amendment, err
+			}
 		}
 
 		// For a rename, find the settings that refer to the site by its old name.
@@ -117,7 +123,7 @@ func (e *siteEdit) draftAmendment() (records.Amendment, error) {
 	case *gatewayv1.EditSiteRequest_Rename:
 		err = e.renameSite(strings.TrimSpace(edit.Rename))
 	default:
-		err = fault.New(fault.Invalid, "there is nothing to change").Try("warren gateway --help")
+		err = fault.New(fault.Invalid, "there is nothing to change").Try("warren gateway --help").Says(fault.NothingToChange)
 	}
 
 	a := records.Amendment{Members: e.memberChanges}
@@ -161,6 +167,12 @@ func (st *Sites) describeEdit(now view.Now, after *trust.Log, e *siteEdit) *gate
 	out := &gatewayv1.EditSiteResponse{
 		Site: st.describeSiteRecord(after.Unfiltered(), label), Changed: len(e.memberChanges) > 0 || !reflect.DeepEqual(oldSite, newSite),
 		Shown: e.siteDigest(), Replaces: e.replacesExisting(),
+	}
+
+	for _, host := range newSite.Hosts {
+		if names.Virtual(oldSite, host).IsValid() && !names.Virtual(newSite, host).IsValid() {
+			out.UnroutedHosts = append(out.UnroutedHosts, host.Name)
+		}
 	}
 
 	at := time.Now()

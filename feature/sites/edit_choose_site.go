@@ -56,7 +56,7 @@ func (e *siteEdit) chooseSiteForAdding(fits func(trust.Site) bool) error {
 	}
 	if len(e.log.Gateways(e.site.Label)) == 0 {
 		return fault.New(fault.NotFound, "site %.130q has no gateway", e.site.Name).
-			Try("warren device set DEVICE --gateway --site %.130q; warren gateway sites lists the sites", e.site.Name)
+			Try("warren device set DEVICE --gateway --site %.130q; warren gateway sites lists the sites", e.site.Name).Says(fault.NoGateway, e.site.Name)
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (e *siteEdit) noSuchSiteError(name string) error {
 		}
 	}
 
-	f := fault.New(fault.NotFound, "no site %.130q in this mesh", name)
+	f := fault.New(fault.NotFound, "no site %.130q in this mesh", name).Says(fault.NoSuchName, name)
 	if len(labels) == 0 {
 		return f.Try("warren device set DEVICE --gateway --site %.130q", name)
 	}
@@ -98,7 +98,7 @@ func (e *siteEdit) chooseSiteForRemoving(description string, hasItem func(trust.
 
 	sites := e.matchingSites(hasItem)
 	if len(sites) == 0 {
-		return fault.New(fault.NotFound, "no site has %s", description).Try("warren gateway sites")
+		return fault.New(fault.NotFound, "no site has %s", description).Try("warren gateway sites").Says(fault.Gone)
 	}
 	return e.chooseOnlySite(sites)
 }
@@ -106,7 +106,7 @@ func (e *siteEdit) chooseSiteForRemoving(description string, hasItem func(trust.
 func (e *siteEdit) chooseSiteByName(name string) error {
 	var found bool
 	if e.site, found = lookUpSite(e.log, name); !found {
-		return fault.New(fault.NotFound, "no site %.130q in this mesh", name).Try("warren gateway sites")
+		return fault.New(fault.NotFound, "no site %.130q in this mesh", name).Try("warren gateway sites").Says(fault.NoSuchName, name)
 	}
 	return nil
 }

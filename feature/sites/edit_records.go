@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	gatewayv1 "warren/api/warren/gateway/v1"
@@ -21,17 +22,19 @@ import (
 func parseRoute(text string) (netip.Prefix, error) {
 	p, err := netip.ParsePrefix(strings.TrimSpace(text))
 	if a, err := netip.ParseAddr(text); err == nil {
-		return p, fault.New(fault.Invalid, "%.60q is an address, not a prefix", text).Try("adding the LAN's prefix length, such as /24, or %s for this address alone", netip.PrefixFrom(a, a.BitLen()))
+		return p, fault.New(fault.Invalid, "%.60q is an address, not a prefix", text).Try("adding the LAN's prefix length, such as /24, or %s for this address alone", netip.PrefixFrom(a, a.BitLen())).
+			Says(fault.BadPrefix, text)
 	}
 
 	switch {
 	case err != nil:
-		return p, fault.New(fault.Invalid, "%.60q is not a prefix", text).Try("one like 192.168.1.0/24 or fd00:1::/64")
+		return p, fault.New(fault.Invalid, "%.60q is not a prefix", text).Try("one like 192.168.1.0/24 or fd00:1::/64").Says(fault.BadPrefix, text)
 	case p.Bits() <= 1:
-		return p, fault.New(fault.Invalid, "%s is a default route or half of one, not a LAN", p).Try("warren gateway exit --help")
+		return p, fault.New(fault.Invalid, "%s is a default route or half of one, not a LAN", p).Try("warren gateway exit --help").Says(fault.BadPrefix, text)
 	case p != p.Masked():
 		return p, fault.New(fault.Invalid, "%s has host bits set", p).
-			Try("%s for the network, or %s for this address alone", p.Masked(), netip.PrefixFrom(p.Addr(), p.Addr().BitLen()))
+			Try("%s for the network, or %s for this address alone", p.Masked(), netip.PrefixFrom(p.Addr(), p.Addr().BitLen())).
+			Says(fault.HostBits, p.String(), p.Masked().String())
 	}
 	return p, nil
 }
@@ -39,7 +42,8 @@ func parseRoute(text string) (netip.Prefix, error) {
 // parsePrefixes parses first and the request's further prefixes, and removes duplicates.
 func (e *siteEdit) parsePrefixes(first string) ([]netip.Prefix, error) {
 	if len(e.req.GetMorePrefixes()) >= trust.MaxSiteRoutes {
-		return nil, fault.New(fault.Invalid, "a site has at most %d routes", trust.MaxSiteRoutes).Try("fewer, wider prefixes")
+		return nil, fault.New(fault.Invalid, "a site has at most %d routes", trust.MaxSiteRoutes).Try("fewer, wider prefixes").
+			Says(fault.TooMany, strconv.Itoa(trust.MaxSiteRoutes))
 	}
 
 	var out []netip.Prefix
@@ -59,7 +63,7 @@ func (e *siteEdit) parsePrefixes(first string) ([]netip.Prefix, error) {
 // because it stands in for a LAN in the demo.
 func (e *siteEdit) checkLANPrefix(p netip.Prefix) error {
 	if p.Addr().IsLoopback() && !e.loopback {
-		return fault.New(fault.Invalid, "%s is in the loopback range", p).Try("an address in the site's LAN")
+		return fault.New(fault.Invalid, "%s is in the loopback range", p).Try("an address in the site's LAN").Says(fault.BadPrefix, p.String())
 	}
 	if err := e.log.CheckPrefix(p); err != nil {
 		return fault.Of(records.Unchangeable(err)).Try("the addresses of the site's LAN; ip route on its gateway shows them")
@@ -121,7 +125,7 @@ func (e *siteEdit) routeRecord(log *trust.Log, p netip.Prefix, want *gatewayv1.R
 	}
 	if !virtual.IsValid() {
 		return nil, fault.New(fault.Conflict, "no /%d is free as a virtual prefix for %s", p.Bits(), p).
-			Try("a narrower route, or --virtual with a prefix that none of your networks uses")
+			Try("a narrower route, or --virtual with a prefix that none of your networks uses").Says(fault.NoVirtualPrefix, p.String())
 	}
 
 	var probes []string
@@ -171,7 +175,7 @@ func (e *siteEdit) removeRoutes(first string) error {
 	for _, p := range prefixes {
 		i := routeIndex(e.site, p)
 		if i < 0 {
-			return fault.New(fault.NotFound, "site %q has no route %s", e.site.Name, p).Try("warren gateway routes")
+			return fault.New(fault.NotFound, "site %q has no route %s", e.site.Name, p).Try("warren gateway routes").Says(fault.Gone)
 		}
 		if realPrefix := e.site.Routes[i].Prefix.String(); !slices.Contains(e.siteChange.GetRemoveRoutes(), realPrefix) {
 			e.siteChange.RemoveRoutes = append(e.siteChange.RemoveRoutes, realPrefix)
@@ -195,7 +199,7 @@ func (e *siteEdit) parseHostAddress(text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(strings.TrimSpace(text))
 	switch a = a.Unmap(); {
 	case err != nil || a.Zone() != "":
-		return a, fault.New(fault.Invalid, "%.60q is not an IP address", text).Try("one like 192.168.1.20, without a port")
+		return a, fault.New(fault.Invalid, "%.60q is not an IP address", text).Try("one like 192.168.1.20, without a port").Says(fault.BadAddress, text)
 	case a.IsLoopback() && e.loopback:
 		return a, nil
 	}
@@ -209,7 +213,7 @@ func (e *siteEdit) adoptHost(want *gatewayv1.Host) error {
 	}
 	mac, _ := net.ParseMAC(want.GetMac())
 	if want.GetMac() != "" && (len(mac) != 6 || mac[0]&1 != 0) { // the low bit marks multicast
-		return fault.New(fault.Invalid, "%.60q is not a host's MAC address", want.GetMac()).Try("one like 00:11:22:aa:bb:cc")
+		return fault.New(fault.Invalid, "%.60q is not a host's MAC address", want.GetMac()).Try("one like 00:11:22:aa:bb:cc").Says(fault.BadMAC, want.GetMac())
 	}
 
 	// If the request names no site, the host goes to the site that routes its address, or that
@@ -255,7 +259,7 @@ func (e *siteEdit) removeHost(query string) error {
 		return err
 	}
 	if !hasHost(e.site) {
-		return fault.New(fault.NotFound, "site %q has no host %.200q", e.site.Name, query).Try("warren gateway hosts")
+		return fault.New(fault.NotFound, "site %q has no host %.200q", e.site.Name, query).Try("warren gateway hosts").Says(fault.Gone)
 	}
 
 	e.siteChange = &warrenv1.SiteChange{RemoveHosts: []string{name}}

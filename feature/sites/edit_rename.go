@@ -14,7 +14,7 @@ import (
 // listed first, so that they are in the same change as the record, however many members there are.
 func (e *siteEdit) renameSite(name string) error {
 	if name == "" {
-		return fault.New(fault.Invalid, "the site's new name is empty").Try("a name like Paris")
+		return fault.New(fault.Invalid, "the site's new name is empty").Try("a name like Paris").Says(fault.TextMissing)
 	}
 	if err := e.chooseSiteByName(e.req.GetSite()); err != nil {
 		return err
@@ -27,7 +27,7 @@ func (e *siteEdit) renameSite(name string) error {
 	}
 	e.newName = name
 	if other, taken := lookUpSite(e.log, name); taken && other.Label != e.site.Label {
-		return fault.New(fault.Conflict, "there is already a site %q with the label %s", other.Name, other.Label).Try("another name")
+		return fault.New(fault.Conflict, "there is already a site %q with the label %s", other.Name, other.Label).Try("another name").Says(fault.SiteAlike, other.Name)
 	}
 
 	for _, d := range records.MembersAt(e.log, e.site.Label) {

@@ -102,12 +102,13 @@ func (st *Sites) wakeThrough(ctx context.Context, gateway trust.Device, h *direc
 	var ended *session.EndError
 	switch {
 	case errors.As(err, &ended):
-		return nil, fault.New(fault.Unavailable, "%s cannot wake %s: %s", gateway.Name, h, ended.Reason).Try("warren doctor on %s", gateway.Name)
+		return nil, fault.New(fault.Unavailable, "%s cannot wake %s: %s", gateway.Name, h, ended.Reason).Try("warren doctor on %s", gateway.Name).
+			Says(fault.WakeFailed, gateway.Name, ended.Reason)
 	case err != nil || len(mac) != 6:
 		return nil, client.Lost(gateway.Name)
 	case [6]byte(mac) == [6]byte{}:
 		return nil, fault.New(fault.NotFound, "the MAC address of %s is not known: none was given, and %s has not seen the host", h, gateway.Name).
-			Try("warren gateway adopt %s %s --site %s --mac MAC", h.Name, h.Address, h.Site)
+			Try("warren gateway adopt %s %s --site %s --mac MAC", h.Name, h.Address, h.Site).Says(fault.MACUnknown, h.Name)
 	}
 	return mac, nil
 }

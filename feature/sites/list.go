@@ -51,7 +51,7 @@ func (s siteService) List(ctx context.Context, req *gatewayv1.ListSitesRequest) 
 		return nil, err
 	} else if name != "" {
 		if labels = []string{trust.SiteLabel(name)}; index.nameByLabel[labels[0]] == "" {
-			return nil, fault.New(fault.NotFound, "there is no site called %q", name).Try("warren gateway sites")
+			return nil, fault.New(fault.NotFound, "there is no site called %q", name).Try("warren gateway sites").Says(fault.NoSuchName, name)
 		}
 	}
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -79,7 +80,8 @@ func (s acceptanceService) Accept(ctx context.Context, req *fleetv1.AcceptReques
 		}
 	}
 	if len(response.GetDevices()) == 0 {
-		return nil, fault.New(fault.NotFound, "%s is not accepted on any of these machines", cve).Try("warren patches vulnerabilities --cve %s --all", cve)
+		return nil, fault.New(fault.NotFound, "%s is not accepted on any of these machines", cve).Try("warren patches vulnerabilities --cve %s --all", cve).
+			Says(fault.DoneAlready)
 	}
 	if req.GetDryRun() {
 		return response, nil
@@ -104,15 +106,16 @@ func checkAcceptRequest(req *fleetv1.AcceptRequest, now time.Time) error {
 	reason := strings.TrimSpace(req.GetReason())
 	switch {
 	case len(req.GetSelector()) == 0:
-		return fault.New(fault.Invalid, "no machine is named").Try("--on SELECTOR")
+		return fault.New(fault.Invalid, "no machine is named").Try("--on SELECTOR").Says(fault.NoDevicesNamed)
 	case req.GetRemove():
 		return nil
 	case duration <= 0 || duration > maxAcceptanceDuration:
-		return fault.New(fault.Invalid, "an acceptance has to end within a year").Try("--until 90d")
+		return fault.New(fault.Invalid, "an acceptance has to end within a year").Try("--until 90d").Says(fault.TooFarAhead, "365")
 	case reason == "":
-		return fault.New(fault.Invalid, "an acceptance needs a reason").Try("--reason 'the service is not reachable from outside'")
+		return fault.New(fault.Invalid, "an acceptance needs a reason").Try("--reason 'the service is not reachable from outside'").Says(fault.ReasonMissing)
 	case len(reason) > maxReasonBytes || strings.ContainsFunc(reason, unicode.IsControl):
-		return fault.New(fault.Invalid, "the reason has to be one line of at most %d bytes", maxReasonBytes).Try("a shorter one")
+		return fault.New(fault.Invalid, "the reason has to be one line of at most %d bytes", maxReasonBytes).Try("a shorter one").
+			Says(fault.ReasonTooLong, strconv.Itoa(maxReasonBytes))
 	}
 	return nil
 }
@@ -128,11 +131,12 @@ func (s acceptanceService) selectMachines(ctx context.Context, person trust.Tech
 	// Stock WireGuard clients and private (BYOD) machines are not managed.
 	machines = slices.DeleteFunc(machines, func(d trust.Device) bool { return d.Client != nil || d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD })
 	if len(machines) == 0 {
-		return nil, fault.New(fault.NotFound, "no managed machine matches %.200s", strings.Join(selector, " ")).Try("warren devices")
+		return nil, fault.New(fault.NotFound, "no managed machine matches %.200s", strings.Join(selector, " ")).Try("warren devices").Says(fault.NoMatch)
 	}
 	for _, d := range machines {
 		if !person.Admin && !person.Manages(d.Customer) {
-			return nil, fault.New(fault.Denied, "%s belongs to no customer that %s manages", d.Name, person.Name).Try("only your customers' machines, or ask an admin")
+			return nil, fault.New(fault.Denied, "%s belongs to no customer that %s manages", d.Name, person.Name).Try("only your customers' machines, or ask an admin").
+				Says(fault.OutsideMandate, d.Name+" belongs to another customer")
 		}
 	}
 	return machines, nil

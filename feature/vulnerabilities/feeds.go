@@ -78,7 +78,7 @@ func (s localFeedService) Remove(ctx context.Context, req *fleetv1.RemoveFeedReq
 	}
 	i := slices.IndexFunc(list.GetFeeds(), func(f *fleetv1.Feed) bool { return strings.EqualFold(f.GetName(), strings.TrimSpace(req.GetName())) })
 	if i < 0 {
-		return nil, fault.New(fault.NotFound, "there is no feed %.40q", req.GetName()).Try("warren patches feeds")
+		return nil, fault.New(fault.NotFound, "there is no feed %.40q", req.GetName()).Try("warren patches feeds").Says(fault.Gone)
 	}
 	stored := list.GetFeeds()[i]
 	if req.GetDryRun() {
@@ -130,9 +130,9 @@ func parseMirror(text string) (string, error) {
 	mirror, err := destination.ParseURL(text)
 	switch {
 	case err != nil:
-		return "", fault.New(fault.Invalid, "the mirror cannot be used: %w", err).Try(example)
+		return "", fault.New(fault.Invalid, "the mirror cannot be used: %w", err).Try(example).Says(fault.BadMirror)
 	case mirror.User != nil || strings.ContainsAny(text, "?#"): // the settings are not encrypted
-		return "", fault.New(fault.Invalid, "the mirror's URL cannot have a password, a query or a fragment").Try(example)
+		return "", fault.New(fault.Invalid, "the mirror's URL cannot have a password, a query or a fragment").Try(example).Says(fault.BadMirror)
 	}
 	return strings.TrimRight(mirror.String(), "/"), nil
 }

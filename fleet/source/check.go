@@ -43,6 +43,15 @@ func DefaultInterval(k *agentlessv1.Kind) time.Duration {
 
 func fromMilliseconds(n uint32) time.Duration { return time.Duration(n) * time.Millisecond }
 
+// FieldError is an error of Check that is about one option, or about the target if Option is empty.
+type FieldError struct {
+	Option string
+	Err    error
+}
+
+func (e FieldError) Error() string { return e.Err.Error() }
+func (e FieldError) Unwrap() error { return e.Err }
+
 // Check returns an error for the user if the target, interval or options of s are not valid for its
 // kind k. k is nil if the kind is unknown.
 func Check(k *agentlessv1.Kind, s *agentlessv1.Source) error {
@@ -55,10 +64,10 @@ func Check(k *agentlessv1.Kind, s *agentlessv1.Source) error {
 	}
 
 	if len(s.GetTarget()) > maxTarget || !identity.ValidText(s.GetTarget(), maxTarget) {
-		return invalidArgument("a target such as "+k.GetExample(), "the target has to be printable text of at most %d bytes", maxTarget)
+		return FieldError{Err: invalidArgument("a target such as "+k.GetExample(), "the target has to be printable text of at most %d bytes", maxTarget)}
 	}
 	if _, err := ParseTarget(k, s.GetTarget()); err != nil {
-		return invalidArgument("a target such as "+k.GetExample(), "the target of the %s source cannot be used: %w", k.GetName(), err)
+		return FieldError{Err: invalidArgument("a target such as "+k.GetExample(), "the target of the %s source cannot be used: %w", k.GetName(), err)}
 	}
 	if minInterval := cmp.Or(fromMilliseconds(k.GetMinEveryMs()), time.Second); Interval(s) < minInterval || Interval(s) > MaxInterval {
 		return invalidArgument(fmt.Sprintf("--every %s", DefaultInterval(k)), "a %s source is polled at most every %s and at least once a day", k.GetName(), minInterval)
@@ -70,13 +79,13 @@ func Check(k *agentlessv1.Kind, s *agentlessv1.Source) error {
 			return invalidArgument("warren sources kinds "+k.GetName(), "a %s source has no option --%.40s", k.GetName(), name)
 		}
 		if err := checkOption(option, s.GetOptions()[name]); err != nil {
-			return invalidArgument("warren sources kinds "+k.GetName(), "--%s %w", name, err)
+			return FieldError{name, invalidArgument("warren sources kinds "+k.GetName(), "--%s %w", name, err)}
 		}
 	}
 
 	for _, option := range k.GetOptions() {
-		if option.GetRequired() && OptionValue(k, s, option.GetName()) == "" {
-			return invalidArgument("again with --"+option.GetName(), "a %s source needs --%s: %s", k.GetName(), option.GetName(), option.GetHelp())
+		if name := option.GetName(); option.GetRequired() && OptionValue(k, s, name) == "" {
+			return FieldError{name, invalidArgument("again with --"+name, "a %s source needs --%s: %s", k.GetName(), name, option.GetHelp())}
 		}
 	}
 	return nil

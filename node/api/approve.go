@@ -84,11 +84,11 @@ func (a approver) checkReplaces(p pendingClaim, name string) error {
 	case name == "":
 		return nil
 	case !known || old.Name != name:
-		return fault.New(fault.NotFound, "no technician %.70q in this mesh", name).Try("warren technicians")
+		return fault.New(fault.NotFound, "no technician %.70q in this mesh", name).Try("warren technicians").Says(fault.NoSuchName, name)
 	case p.claim.Technician == nil:
 		return fault.New(fault.Invalid, "%s joins without a technician, so it cannot replace one", p.claim.Name).Try("warren invite --role technician")
 	case !old.Revoked:
-		return fault.New(fault.Conflict, "%s is still a technician", name).Try("warren revoke %s --reason TEXT", name)
+		return fault.New(fault.Conflict, "%s is still a technician", name).Try("warren revoke %s --reason TEXT", name).Says(fault.StillTechnician, name)
 	}
 	if err := old.CheckSuccessor(p.invite.ServiceAccount); err != nil {
 		return fault.New(fault.Invalid, "%w", err).Try("warren approve %s", p.claim.Node.Short())
@@ -97,7 +97,7 @@ func (a approver) checkReplaces(p pendingClaim, name string) error {
 }
 
 func changedSinceShownError(req *warrenv1.ApproveRequest) *fault.Error {
-	return fault.New(fault.Conflict, "the request of %q has changed since it was shown", req.GetId()).Try("warren pending")
+	return fault.New(fault.Conflict, "the request of %q has changed since it was shown", req.GetId()).Try("warren pending").Says(fault.ChangedSinceShown)
 }
 
 // ApproveMany approves several claims, and reports each failure separately. It implements

@@ -158,7 +158,7 @@ func (m *Member) auditRecords(ctx context.Context, query *warrenv1.RecordsReques
 			record, err := audit.Decode(raw)
 			if err != nil {
 				return fault.New(fault.Conflict, "%s sent a record %d that is not valid: %w", out.GetController(), c.First+uint64(i), err).
-					Try("warren audit verify")
+					Try("warren audit verify").Says(fault.ControllerWrong)
 			}
 			records = append(records, audit.Shown(record))
 		}
@@ -183,7 +183,7 @@ func fetchAuditLog(ctx context.Context, controller Way, query *warrenv1.RecordsR
 
 		if len(fetched.Records) == 0 { // the log may have been shortened since the first page of hashes
 			if fetched.Checkpoint, err = audit.OpenCheckpoint(res.GetCheckpoint(), mesh); err != nil || fetched.Checkpoint.Node != controller.Node {
-				return fetched, fault.New(fault.Conflict, "node %s signed an invalid checkpoint: %v", controller.Node.Short(), err)
+				return fetched, fault.New(fault.Conflict, "node %s signed an invalid checkpoint: %v", controller.Node.Short(), err).Says(fault.ControllerWrong)
 			}
 			fetched.First = res.GetFirst()
 		}

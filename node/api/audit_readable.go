@@ -34,7 +34,7 @@ func readBackward(ctx context.Context, controller Way, before uint64, visit func
 
 func errInvalidPage(controller Way) error {
 	return fault.New(fault.Conflict, "controller %s has sent records that are invalid or out of order", controller.Node.Short()).
-		Try("warren audit verify, and warren controllers")
+		Try("warren audit verify, and warren controllers").Says(fault.ControllerWrong)
 }
 
 // Export returns one page of audit records to an admin, in both display and canonical form. It

@@ -320,7 +320,7 @@ func (s *ControllerService) mayWriteRows(c command.Command) error {
 	for _, batch := range body.GetBatches() {
 		header, key := rows.Claimed(batch) // not verified yet
 		if t, ok := s.View.Now().Log.Technician(key); !ok || !s.View.RegisterRights(t).Write.Has(header.GetCustomer()) {
-			return fault.New(fault.Denied, "the policy does not let the signer write these rows of the register").Try("ask an admin")
+			return fault.New(fault.Denied, "the policy does not let the signer write these rows of the register").Try("ask an admin").Says(fault.NotGranted)
 		}
 	}
 	return nil

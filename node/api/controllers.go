@@ -81,14 +81,14 @@ func (s controllersService) Add(ctx context.Context, req *warrenv1.AddController
 	switch log := m.View.Now().Log; {
 	case log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, d.ID[:]):
 		return nil, fault.New(fault.Denied, "%s was removed from the controllers for good", d.Name).Because("revoked").
-			Try("warren leave on %s, then join with a link from warren invite --role controller", d.Name)
+			Try("warren leave on %s, then join with a link from warren invite --role controller", d.Name).Says(fault.NotAController, d.Name)
 	case !log.IsController(d.ID):
 		// If the OS is the obstacle, say so, since joining again would not help.
 		if err := m.checkOSAllowsRole(ctx, d, trust.RoleController); err != nil {
 			return nil, err
 		}
 		return nil, fault.New(fault.Conflict, "%s did not join as a controller", d.Name).
-			Try("warren leave on %s, then join with a link from warren invite --role controller", d.Name)
+			Try("warren leave on %s, then join with a link from warren invite --role controller", d.Name).Says(fault.NotAController, d.Name)
 	}
 
 	voters, err := m.Proposer.AddVoter(ctx, d.ID)
@@ -137,7 +137,7 @@ func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveCont
 
 	log := m.visibleLog()
 	if !log.IsController(d.ID) {
-		return nil, fault.New(fault.Conflict, "%s is not a controller", d.Name).Try("warren controllers")
+		return nil, fault.New(fault.Conflict, "%s is not a controller", d.Name).Try("warren controllers").Says(fault.DoneAlready)
 	}
 
 	c := m.describeController(ctx, d.ID)

@@ -23,8 +23,15 @@ func (s nodeService) Devices(ctx context.Context, req *warrenv1.DevicesRequest) 
 	out := &warrenv1.DevicesResponse{}
 	log := m.visibleLog()
 	presenceNow := m.Peers.Sight()
-	for _, d := range devices {
-		out.Devices = append(out.Devices, m.describeDevice(log, d, presenceNow))
+	isMonitored := m.Devices.Monitored()
+	for i, d := range devices {
+		described := m.describeDevice(log, d, presenceNow)
+		if record := matching[i].Record; isMonitored(record) {
+			described.Monitored = true
+			described.State = record.GetState()
+			described.Online = record.GetOnline()
+		}
+		out.Devices = append(out.Devices, described)
 	}
 	return out, nil
 }

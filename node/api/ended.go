@@ -28,12 +28,13 @@ func accessDuration(p pendingClaim, seconds int64) (time.Duration, error) {
 	case seconds < 0 || seconds > int64(maxAccessDuration/time.Second):
 		return 0, fault.New(fault.Invalid, "access that ends by itself lasts from one second to 366 days").Try("--for 4h")
 	case p.unconfirmed:
-		return 0, fault.New(fault.Invalid, "%s is a member already, so it cannot be let in for a time", p.claim.Name).Try("again without --for")
+		return 0, fault.New(fault.Invalid, "%s is a member already, so it cannot be let in for a time", p.claim.Name).Try("again without --for").Says(fault.NotForATime)
 	case p.invite.Admin:
 		return 0, fault.New(fault.Invalid, "an admin cannot be let in for a time, since they could let themselves in for good").
-			Try("warren reject %s, then invite them without --admin", p.claim.Node.Short())
+			Try("warren reject %s, then invite them without --admin", p.claim.Node.Short()).Says(fault.NotForATime)
 	case p.invite.Role == invite.RoleController:
-		return 0, fault.New(fault.Invalid, "a controller cannot be let in for a time, since the mesh must not lose a voter to a date").Try("again without --for")
+		return 0, fault.New(fault.Invalid, "a controller cannot be let in for a time, since the mesh must not lose a voter to a date").Try("again without --for").
+			Says(fault.NotForATime)
 	}
 	return time.Duration(seconds) * time.Second, nil
 }
@@ -49,7 +50,7 @@ func (m *Member) checkInheritedGrants(p pendingClaim) error {
 	isTemporaryTechnician := !t.NotAfter.IsZero()
 	if (wasTemporaryDevice || isTemporaryTechnician) && snapshot.Policy.Names(name) {
 		return fault.New(fault.Conflict, "the policy still has a grant for %q, who was let in for a time, and a machine of that name would inherit it", name).
-			Try("again after taking %s out of the policy, or warren reject %s and join under another name", name, p.claim.Node.Short())
+			Try("again after taking %s out of the policy, or warren reject %s and join under another name", name, p.claim.Node.Short()).Says(fault.WouldInherit, name)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ type foundService struct{ local *Local }
 func (s foundService) Found(ctx context.Context, req *warrenv1.FoundRequest) (*warrenv1.FoundResponse, error) {
 	l := s.local
 	if !l.Founding() {
-		return nil, fault.New(fault.NotFound, "this machine is already in a mesh")
+		return nil, fault.New(fault.NotFound, "this machine is already in a mesh").Says(fault.DoneAlready)
 	}
 
 	uid := caller.UID(ctx)
@@ -65,7 +65,8 @@ func (s consoleService) DeleteRecoveryCopy(ctx context.Context, req *warrenv1.Re
 		return nil, err
 	}
 	if req.GetMeshId() != s.local.Membership().Mesh {
-		return nil, fault.New(fault.Conflict, "the key that was saved is not that of this machine's mesh").Try("reload the page, and save the key that it shows")
+		return nil, fault.New(fault.Conflict, "the key that was saved is not that of this machine's mesh").Try("reload the page, and save the key that it shows").
+			Says(fault.ChangedSinceShown)
 	}
 	if err := s.local.Files.DeleteRecoveryCopy(); err != nil {
 		return nil, err

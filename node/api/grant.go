@@ -25,11 +25,12 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 		return nil, err
 	}
 	if current.isExcerpt { // the caller sees only an excerpt of the policy
-		return nil, fault.New(fault.Denied, "only an admin can give access").Try("warren technicians, to see who is one")
+		return nil, fault.New(fault.Denied, "only an admin can give access").Try("warren technicians, to see who is one").Says(fault.NotAdmin)
 	}
 
 	if len(req.GetDst()) == 0 {
-		return nil, fault.New(fault.Invalid, "the grant names no machines").Try("warren technicians grant %s --on SELECTOR", req.GetTechnician())
+		return nil, fault.New(fault.Invalid, "the grant names no machines").Try("warren technicians grant %s --on SELECTOR", req.GetTechnician()).
+			Says(fault.NoDevicesNamed)
 	}
 
 	period, err := periodOf(req.GetFrom(), req.GetUntil())
@@ -49,7 +50,8 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 	}
 
 	if t, _ := current.log.TechnicianByName(req.GetTechnician()); t.ServiceAccount && len(verbs) > 0 {
-		return nil, fault.New(fault.Invalid, "%s is a service account, which can have no verb", t.Name).Try("--monitor read, --monitor write or --register read")
+		return nil, fault.New(fault.Invalid, "%s is a service account, which can have no verb", t.Name).Try("--monitor read, --monitor write or --register read").
+			Says(fault.ServiceAccount, t.Name)
 	}
 
 	out := &warrenv1.GrantResponse{Notes: notes}
@@ -64,7 +66,7 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 
 	text, err := policy.AddGrant(current.text, out.GetText())
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show")
+		return nil, fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show").Says(fault.PolicyMistake, err.Error())
 	}
 	text, removalNotes := m.withoutEndedGrants(current, text) // before Apply, which refuses too many grants
 	out.Notes = append(out.Notes, removalNotes...)
@@ -84,7 +86,7 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 // withoutPosition drops the line and column from a mistake in a policy whose text the user has not written.
 func withoutPosition(err error) error {
 	if mistake, ok := errors.AsType[*policy.Error](err); ok {
-		return fault.New(fault.Invalid, "%s", mistake.Msg).Try("warren technicians grant --help, or warren policy show")
+		return fault.New(fault.Invalid, "%s", mistake.Msg).Try("warren technicians grant --help, or warren policy show").Says(fault.PolicyMistake, mistake.Msg)
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -61,7 +62,7 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	}
 	public, endpoints := m.awaitControllerEndpoints(ctx)
 	if len(endpoints) == 0 {
-		return nil, fault.New(fault.Unavailable, "no controller has published an address yet").Try("again once one is up")
+		return nil, fault.New(fault.Unavailable, "no controller has published an address yet").Try("again once one is up").Says(fault.ControllerNotReady)
 	}
 	services, err := addServices(m.View.Now(), inv, req.GetServices())
 	if err != nil {
@@ -163,24 +164,25 @@ func checkInvite(req *warrenv1.CreateInviteRequest, t trust.Technician) error {
 	case req.GetServiceAccount() && (req.GetAdmin() || req.GetRole() != invite.RoleTechnician):
 		return fault.New(fault.Invalid, "a service account is a technician, and never an admin").Try("--role technician --service-account")
 	case req.GetNoApproval() && !isManagedDevice:
-		return fault.New(fault.Invalid, "only devices can join without approval").Try("again without --no-approval")
+		return fault.New(fault.Invalid, "only devices can join without approval").Try("again without --no-approval").Says(fault.OnlyForDevices)
 	case req.GetOwnerDevice() && req.GetRole() != invite.RoleDevice:
-		return fault.New(fault.Invalid, "a private machine can only be a device").Try("--owner-device without --role")
+		return fault.New(fault.Invalid, "a private machine can only be a device").Try("--owner-device without --role").Says(fault.OnlyForDevices)
 	case req.GetLasting():
 		if err := checkLasting(req); err != nil {
 			return err
 		}
 	case req.GetUses() == 0 || req.GetUses() > invite.MaxUses:
-		return fault.New(fault.Invalid, "--uses %d is not between 1 and %d", req.GetUses(), invite.MaxUses).Try("--uses 10")
+		return fault.New(fault.Invalid, "--uses %d is not between 1 and %d", req.GetUses(), invite.MaxUses).Try("--uses 10").
+			Says(fault.TooMany, strconv.Itoa(invite.MaxUses))
 	case req.GetUses() > 1 && !isManagedDevice:
-		return fault.New(fault.Invalid, "only invites for devices can be used more than once").Try("--uses 1")
+		return fault.New(fault.Invalid, "only invites for devices can be used more than once").Try("--uses 1").Says(fault.OnlyForDevices)
 	case req.GetExpires() <= 0 || req.GetExpires() > int64(longest/time.Second):
 		days := longest.Hours() / 24
 		hint := fmt.Sprintf("--expires %.0fd", days)
 		if isManagedDevice && !req.GetNoApproval() {
 			hint += ", --lasting for a link without an end, or --no-approval for up to 90 days"
 		}
-		return fault.New(fault.Invalid, "an invite can be valid for at most %.0f days", days).Try("%s", hint)
+		return fault.New(fault.Invalid, "an invite can be valid for at most %.0f days", days).Try("%s", hint).Says(fault.TooFarAhead, strconv.Itoa(int(days)))
 	}
 
 	for _, tag := range req.GetTags() {
@@ -189,7 +191,8 @@ func checkInvite(req *warrenv1.CreateInviteRequest, t trust.Technician) error {
 		}
 	}
 	if !t.Admin && (!isManagedDevice || req.GetNoApproval()) {
-		return fault.New(fault.Denied, "technician %q is not an admin, and can only invite devices that need approval", t.Name).Try("again on an admin's machine; warren technicians lists them")
+		return fault.New(fault.Denied, "technician %q is not an admin, and can only invite devices that need approval", t.Name).Try("again on an admin's machine; warren technicians lists them").
+			Says(fault.InviteNeedsAdmin)
 	}
 	return nil
 }
@@ -359,10 +362,11 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 	}
 
 	if !t.Admin && !isOwnInvite {
-		return nil, fault.New(fault.Denied, "technician %q is not an admin, and can only revoke their own invites", t.Name).Try("warren invites, or ask an admin")
+		return nil, fault.New(fault.Denied, "technician %q is not an admin, and can only revoke their own invites", t.Name).Try("warren invites, or ask an admin").
+			Says(fault.NotAdmin)
 	}
 	if inviteID == nil {
-		return nil, fault.New(fault.NotFound, "there is no invite %q", req.GetId()).Try("warren invites")
+		return nil, fault.New(fault.NotFound, "there is no invite %q", req.GetId()).Try("warren invites").Says(fault.Gone)
 	}
 
 	out := &warrenv1.RevokeInviteResponse{Id: hex.EncodeToString(inviteID)}

@@ -17,7 +17,7 @@ func checkLasting(req *warrenv1.CreateInviteRequest) error {
 	isDeviceOrGateway := req.GetRole() == invite.RoleDevice || req.GetRole() == invite.RoleGateway
 	switch {
 	case req.GetOwnerDevice() || !isDeviceOrGateway:
-		return fault.New(fault.Invalid, "a lasting link is only for managed devices and gateways").Try("again without --lasting")
+		return fault.New(fault.Invalid, "a lasting link is only for managed devices and gateways").Try("again without --lasting").Says(fault.OnlyForDevices)
 	case req.GetNoApproval():
 		return fault.New(fault.Invalid, "each machine that uses a lasting link needs approval").Try("again without --no-approval, or without --lasting")
 	}

@@ -31,7 +31,8 @@ func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateR
 	snapshot := m.View.Now()
 	t, known := snapshot.Log.TechnicianByName(req.GetTechnician())
 	if !known || t.Revoked {
-		return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", req.GetTechnician()).Try("warren technicians")
+		return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", req.GetTechnician()).Try("warren technicians").
+			Says(fault.NoSuchName, req.GetTechnician())
 	}
 
 	mandate, hasMandate := t.Mandate(req.GetMandate().GetCustomer())
@@ -40,7 +41,8 @@ func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateR
 			return nil, err
 		}
 	} else if !hasMandate {
-		return nil, fault.New(fault.NotFound, "%s does not manage a customer with the code %.70q", t.Name, req.GetMandate().GetCustomer()).Try("warren technicians")
+		return nil, fault.New(fault.NotFound, "%s does not manage a customer with the code %.70q", t.Name, req.GetMandate().GetCustomer()).Try("warren technicians").
+			Says(fault.DoneAlready)
 	}
 
 	// Sign once as a trial, so that a dry run fails too. Then check that every member's release can
@@ -89,7 +91,8 @@ func (m *Member) draftMandate(ctx context.Context, typed *warrenv1.Mandate) (man
 		return mandate, err
 	}
 	if !m.View.Now().Policy.Declares(mandate.Customer) {
-		return mandate, fault.New(fault.Conflict, "%s is only a label of machines, and a manager needs a customer", mandate.Customer).Try("warren customers add %s", mandate.Customer)
+		return mandate, fault.New(fault.Conflict, "%s is only a label of machines, and a manager needs a customer", mandate.Customer).Try("warren customers add %s", mandate.Customer).
+			Says(fault.OnlyALabel, mandate.Customer)
 	}
 
 	for _, name := range typed.GetSites() {
@@ -165,7 +168,7 @@ func checkNamesStillFree(log *trust.Log, c command.Command) error {
 		}
 		for _, m := range change.GetMembers() {
 			if holder, ok := log.DeviceByName(m.GetName()); ok && !holder.Revoked && holder.Sequence > change.GetHeadSequence() {
-				return fault.New(fault.Conflict, "the name %.70q is not available", m.GetName()).Try("another name")
+				return fault.New(fault.Conflict, "the name %.70q is not available", m.GetName()).Try("another name").Says(fault.NameInUse, m.GetName())
 			}
 		}
 	}

@@ -63,7 +63,7 @@ func (s meaningService) Explain(ctx context.Context, req *warrenv1.ExplainReques
 	}
 	if selector, unknown := current.rules.Unknown(q, members); unknown {
 		if near, ok := current.rules.Near(selector, members); ok { // a similar spelling
-			return nil, fault.New(fault.NotFound, "nothing belongs to %s", selector).Try("%s", near)
+			return nil, fault.New(fault.NotFound, "nothing belongs to %s", selector).Try("%s", near).Says(fault.NoSuchName, fmt.Sprint(selector))
 		}
 		return nil, nameResolver{current.log}.unknownSelectorError(selector)
 	}
@@ -127,12 +127,13 @@ func checkAddress(members policy.Directory, arg string) error {
 	}
 	switch found := members.At(a); len(found) {
 	case 0:
-		return fault.New(fault.NotFound, "no device, route or host has the address %q", arg).Try("warren gateway sites; for the internet, name an exit")
+		return fault.New(fault.NotFound, "no device, route or host has the address %q", arg).Try("warren gateway sites; for the internet, name an exit").
+			Says(fault.NoSuchName, arg)
 	case 1:
 		return nil
 	default:
 		return fault.New(fault.Conflict, "%s exists in %d sites, such as %s and %s", a, len(found), found[0].Site, found[1].Site).
-			Try("its virtual address; warren gateway routes lists the prefixes")
+			Try("its virtual address; warren gateway routes lists the prefixes").Says(fault.AmbiguousName, arg)
 	}
 }
 
@@ -147,23 +148,24 @@ func noPolicyReason(err error) string {
 func (n nameResolver) unknownSelectorError(s policy.Selector) error {
 	switch s.Kind {
 	case policy.InGroup:
-		return fault.New(fault.NotFound, "the policy has no %s", s).Try("warren policy show")
+		return fault.New(fault.NotFound, "the policy has no %s", s).Try("warren policy show").Says(fault.NoSuchName, fmt.Sprint(s))
 	case policy.WithTag:
-		return fault.New(fault.NotFound, "no device has %s, and the policy does not mention it", s).Try("warren devices --count-by tags")
+		return fault.New(fault.NotFound, "no device has %s, and the policy does not mention it", s).Try("warren devices --count-by tags").
+			Says(fault.NoSuchName, fmt.Sprint(s))
 	case policy.OfCustomer:
-		return fault.New(fault.NotFound, "nothing belongs to %s", s).Try("warren customers")
+		return fault.New(fault.NotFound, "nothing belongs to %s", s).Try("warren customers").Says(fault.NoSuchName, fmt.Sprint(s))
 	case policy.AtSite:
-		return fault.New(fault.NotFound, "nothing belongs to %s", s).Try("warren devices --count-by site")
+		return fault.New(fault.NotFound, "nothing belongs to %s", s).Try("warren devices --count-by site").Says(fault.NoSuchName, fmt.Sprint(s))
 	case policy.Name, policy.Everyone, policy.InRole: // handled below
 	}
 
 	if strings.Contains(s.Name, ".") {
-		return fault.New(fault.NotFound, "there is no adopted host called %q", s.Name).Try("warren gateway hosts")
+		return fault.New(fault.NotFound, "there is no adopted host called %q", s.Name).Try("warren gateway hosts").Says(fault.NoSuchName, s.Name)
 	}
 	if _, ok := n.log.TechnicianByName(s.Name); ok {
 		return fault.New(fault.NotFound, "%s is a technician, not a machine", s.Name).Try("warren devices")
 	}
-	return fault.New(fault.NotFound, "there is no technician or device called %q", s.Name).Try("warren technicians, warren devices")
+	return fault.New(fault.NotFound, "there is no technician or device called %q", s.Name).Try("warren technicians, warren devices").Says(fault.NoSuchName, s.Name)
 }
 
 // checkArgumentOrder refuses a question that names the machine before the technician.

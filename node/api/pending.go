@@ -218,7 +218,7 @@ func (m *Member) findPending(ctx context.Context, query string) (pendingClaim, e
 }
 
 func notPendingError(query string) error {
-	return fault.New(fault.NotFound, "no machine is waiting under the name or ID %q", query).Try("warren pending")
+	return fault.New(fault.NotFound, "no machine is waiting under the name or ID %q", query).Try("warren pending").Says(fault.NotWaiting)
 }
 
 // Reject refuses a claim. An unconfirmed machine is already a member, and so is revoked instead. It

@@ -75,7 +75,7 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 	revision := current.revision
 	failingTests, err := proposed.Check(members, current.rules)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "%w", err)
+		return nil, fault.New(fault.Invalid, "%w", err).Says(fault.PolicyMistake, err.Error())
 	}
 	if err := current.checkCustomersKept(proposed); err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 	out.Notes = append(out.Notes, removalNotes...)
 
 	if want := req.GetIfRevision(); want != 0 && want != revision {
-		return nil, fault.New(fault.Conflict, "the policy is now at revision %d, not %d", revision, want).Try("warren policy show")
+		return nil, fault.New(fault.Conflict, "the policy is now at revision %d, not %d", revision, want).Try("warren policy show").Says(fault.ChangedMeanwhile)
 	}
 
 	// Refuse newer syntax while any member runs a release that cannot parse it, and would therefore
@@ -150,7 +150,7 @@ func (s shownPolicy) checkCustomersKept(p *policy.Policy) error {
 	for _, code := range dropped {
 		if names := namesByCustomer[code]; names != nil {
 			return fault.New(fault.Invalid, `"customers" leaves out %s, which still has %s`, code, fault.FirstNames(names)).
-				Try(`"%s": {} in "customers", or warren customers offboard %s`, code, code)
+				Try(`"%s": {} in "customers", or warren customers offboard %s`, code, code).Says(fault.CustomerLeftOut, code, fault.FirstNames(names))
 		}
 	}
 	return nil

@@ -43,7 +43,7 @@ func (m *Member) shownPolicy(ctx context.Context) shownPolicy {
 	t, _ := m.Caller.Who(ctx) // a caller who is not a technician sees what applies to this machine
 	s.text = s.rules.Excerpt(s.members, t.Name, m.Self)
 	if s.err != nil { // the original error quotes the policy
-		s.err = fault.New(fault.Unavailable, "this machine cannot read the policy")
+		s.err = fault.New(fault.Unavailable, "this machine cannot read the policy").Says(fault.PolicyUnreadable)
 	}
 	return s
 }
@@ -71,7 +71,7 @@ func (s shownPolicy) parseReplacement(file []byte) (text []byte, p *policy.Polic
 		}
 	}
 	if err != nil {
-		return nil, nil, false, fault.New(fault.Invalid, "%w", err)
+		return nil, nil, false, fault.New(fault.Invalid, "%w", err).Says(fault.PolicyMistake, err.Error())
 	}
 	return text, p, customersAdded, nil
 }

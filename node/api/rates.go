@@ -48,7 +48,7 @@ func newRates(interval time.Duration, burst int, longestWait time.Duration) *Rat
 func (r *Rates) Allow(ctx context.Context, id identity.NodeID) error {
 	wait, ok := r.reserveTurn(id)
 	if !ok {
-		return fault.New(fault.Unavailable, "node %s sends too many requests", id.Short()).Try("again in a moment")
+		return fault.New(fault.Unavailable, "node %s sends too many requests", id.Short()).Try("again in a moment").Says(fault.TooManyRequests)
 	}
 	if wait > 0 && !retry.Pause(ctx, wait) {
 		return ctx.Err()

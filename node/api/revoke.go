@@ -40,7 +40,7 @@ func (m *Member) findRevokeTarget(name string, technicianOnly bool) (revokeTarge
 
 	if technicianOnly {
 		if target.technician == nil {
-			return target, fault.New(fault.NotFound, "no technician %q in this mesh", name).Try("warren technicians")
+			return target, fault.New(fault.NotFound, "no technician %q in this mesh", name).Try("warren technicians").Says(fault.NoSuchName, name)
 		}
 	} else {
 		d, err := directory.Find(log, name)
@@ -96,7 +96,7 @@ func (m *Member) isRevokedInMesh(kind warrenv1.RevocationKind, id []byte) bool {
 }
 
 func alreadyRevokedError(name string) error {
-	return fault.New(fault.Conflict, "%q is already revoked", name).Try("warren devices, warren technicians")
+	return fault.New(fault.Conflict, "%q is already revoked", name).Try("warren devices, warren technicians").Says(fault.DoneAlready)
 }
 
 // Revoke expels a machine, a technician or both from the mesh for good. A technician's machine goes
@@ -207,7 +207,8 @@ func (m *Member) removeAsManager(ctx context.Context, manager trust.Technician, 
 		return nil, caller.Refusal(trust.OutsideMandate("only an admin removes a technician or their machine"))
 	}
 	if target.device.Removed {
-		return nil, fault.New(fault.Conflict, "%s has been removed already", target.device.Name).Try("ask an admin to revoke it, which frees its name")
+		return nil, fault.New(fault.Conflict, "%s has been removed already", target.device.Name).Try("ask an admin to revoke it, which frees its name").
+			Says(fault.DoneAlready)
 	}
 
 	out := &warrenv1.RevokeResponse{Kind: "node", Name: target.device.Name, Id: target.device.ID.String(), Removal: true}
@@ -235,7 +236,7 @@ func (m *Member) signRevocation(key ed25519.PrivateKey, kind warrenv1.Revocation
 
 	if _, err := m.View.Now().Log.Revoke(stmt); err != nil {
 		if errors.Is(err, trust.ErrLastAdmin) {
-			return nil, fault.New(fault.Denied, "%w", err).Try("warren invite --role technician --admin first")
+			return nil, fault.New(fault.Denied, "%w", err).Try("warren invite --role technician --admin first").Says(fault.LastAdmin)
 		}
 		return nil, fault.New(fault.Denied, "%w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
 	"warren/session"
 )
 
@@ -31,7 +32,13 @@ func (s meaningService) Mine(ctx context.Context, _ *warrenv1.MineRequest) (*war
 	if err != nil {
 		return nil, err
 	}
-	return &warrenv1.MineResponse{Technician: t.Name, Places: m.Devices.Places(t)}, nil
+
+	rights := m.View.MonitorRights(t)
+	describe := func(o policy.Owners) *warrenv1.Owners { return &warrenv1.Owners{All: o.All, Codes: o.Codes} }
+	return &warrenv1.MineResponse{
+		Technician: t.Name, Places: m.Devices.Places(t),
+		Observer: rights.Observer, Reads: describe(rights.Read), Writes: describe(rights.Write), Works: describe(rights.Works),
+	}, nil
 }
 
 // Rights lists who may open which sessions on this machine, from the grants that its session broker

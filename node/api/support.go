@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -44,7 +45,8 @@ func supportOf(req *warrenv1.CreateInviteRequest) (warrenv1.Support, error) {
 	case req.GetSupport() != "" && level != warrenv1.Support_SUPPORT_SERVICES:
 		return 0, fault.New(fault.Invalid, "a machine with the level %s reaches no services", req.GetSupport()).Try("--support services")
 	case len(req.GetServices()) > invite.MaxServices:
-		return 0, fault.New(fault.Invalid, "an invite can name at most %d services", invite.MaxServices).Try("--tag, and a grant for that tag")
+		return 0, fault.New(fault.Invalid, "an invite can name at most %d services", invite.MaxServices).Try("--tag, and a grant for that tag").
+			Says(fault.TooMany, strconv.Itoa(invite.MaxServices))
 	}
 	return warrenv1.Support_SUPPORT_SERVICES, nil
 }
@@ -75,7 +77,7 @@ func addServices(snapshot view.Now, inv *warrenv1.Invite, specs []string) (draft
 			continue
 		}
 		if text, err = addServiceGrant(text, s); err != nil {
-			return draft, fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show")
+			return draft, fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show").Says(fault.PolicyMistake, err.Error())
 		}
 		draft.grants = append(draft.grants, serviceGrant(s))
 	}
@@ -143,7 +145,8 @@ func findService(snapshot view.Now, spec, customer string) (invite.Service, erro
 	target, _ = names.Short(snapshot.Log, target)
 	s, ok := invite.ParseService(target + ":" + port)
 	if !ok {
-		return s, fault.New(fault.Invalid, "service %.80q is not a name in the mesh with a TCP port", spec).Try("--service intranet:443, or printer.paris:80 for one site's host")
+		return s, fault.New(fault.Invalid, "service %.80q is not a name in the mesh with a TCP port", spec).Try("--service intranet:443, or printer.paris:80 for one site's host").
+			Says(fault.BadService, spec)
 	}
 
 	// If another customer had the name first, this customer's machine is called NAME-CUSTOMER. A
@@ -154,7 +157,7 @@ func findService(snapshot view.Now, spec, customer string) (invite.Service, erro
 			s.Name = namesake.Name
 		} else if d.Customer != "" {
 			return s, fault.New(fault.Conflict, "%s belongs to the customer %s, and the invite does not", s.Name, identity.CustomerCode(d.Customer)).
-				Try("--customer %s, or another service", identity.CustomerCode(d.Customer))
+				Try("--customer %s, or another service", identity.CustomerCode(d.Customer)).Says(fault.OtherCustomer, s.Name)
 		}
 	}
 
@@ -181,7 +184,7 @@ func checkReachable(log *trust.Log, text []byte, inv *warrenv1.Invite, wanted []
 	}
 	p, err := policy.Parse(text)
 	if err != nil {
-		return fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show")
+		return fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show").Says(fault.PolicyMistake, err.Error())
 	}
 	if change := tagHosts(log, wanted); change.Sites != nil {
 		if log, err = change.Preview(log); err != nil {
@@ -201,7 +204,7 @@ func checkReachable(log *trust.Log, text []byte, inv *warrenv1.Invite, wanted []
 	for _, s := range wanted {
 		if !isReached(reached, s) {
 			return fault.New(fault.NotFound, "there is no machine or host %q that the invited machine could reach", s.Target()).
-				Try("a name from warren names, of the invite's customer")
+				Try("a name from warren names, of the invite's customer").Says(fault.BadService, s.Target())
 		}
 		if err := checkHostTag(members, s); err != nil {
 			return err

@@ -169,10 +169,10 @@ func (k Keys) Person(ctx context.Context) (trust.Technician, ed25519.PrivateKey,
 func ReadOnly(t trust.Technician) error {
 	if t.ServiceAccount {
 		return fault.New(fault.Denied, "%s is a service account, and may not do this", t.Name).Because("read-only").
-			Try("ask a person; a job can be proposed with --propose")
+			Try("ask a person; a job can be proposed with --propose").Says(fault.OnlyWatches)
 	}
 	return fault.New(fault.Denied, "%s may monitor this, but not change it", t.Name).Because("read-only").
-		Try("ask an admin for more access; a job can be proposed with --propose")
+		Try("ask an admin for more access; a job can be proposed with --propose").Says(fault.OnlyWatches)
 }
 
 // Signer returns the caller's technician with their signing key. If the key is locked, the CLI and
@@ -229,7 +229,8 @@ func MandateFor(manager trust.Technician, customerLabel string) (trust.Mandate, 
 	case customerLabel == "" && len(manager.Mandates) == 1:
 		return manager.Mandates[0], nil
 	case customerLabel == "" && len(manager.Mandates) > 1:
-		return mandate, fault.New(fault.Invalid, "%s manages several customers, and none is named", manager.Name).Try("--customer %s", manager.Mandates[0].Customer)
+		return mandate, fault.New(fault.Invalid, "%s manages several customers, and none is named", manager.Name).Try("--customer %s", manager.Mandates[0].Customer).
+			Says(fault.ChooseCustomer)
 	}
 	return mandate, Refusal(trust.OutsideMandate(manager.Name + " does not manage that customer"))
 }
@@ -238,7 +239,8 @@ func MandateFor(manager trust.Technician, customerLabel string) (trust.Mandate, 
 // unchanged.
 func Refusal(err error) error {
 	if outside, ok := errors.AsType[trust.OutsideMandate](err); ok {
-		return fault.New(fault.Denied, "%w", outside).Because("outside-mandate").Try("ask an admin; warren technicians lists them, and your mandates")
+		return fault.New(fault.Denied, "%w", outside).Because("outside-mandate").Try("ask an admin; warren technicians lists them, and your mandates").
+			Says(fault.OutsideMandate, outside.Error())
 	}
 	return err
 }

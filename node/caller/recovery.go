@@ -14,7 +14,8 @@ func (k Keys) Recovery(seed []byte) (ed25519.PrivateKey, error) {
 	key := ed25519.NewKeyFromSeed(seed)
 	log := k.View.Now().Log
 	if err := log.CheckRecoveryKey(key); err != nil {
-		return nil, fault.New(fault.Denied, "%w", err).Try("the newest recovery key of the mesh %s; just after a restore, the one that was valid when the backup was made", log.Name())
+		return nil, fault.New(fault.Denied, "%w", err).Try("the newest recovery key of the mesh %s; just after a restore, the one that was valid when the backup was made", log.Name()).
+			Says(fault.WrongRecoveryKey)
 	}
 	return key, nil
 }

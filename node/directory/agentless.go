@@ -166,7 +166,8 @@ func (f *Finder) findRecord(ctx context.Context, name string) (*fleetv1.DeviceRe
 		}
 
 		if err != nil && fetchErr != nil && f.mirrors.agentless.Last() == nil {
-			err = fault.New(fault.NotFound, "%s, and no controller could be asked for devices without an agent", fault.Of(err).Message).Try("%s", fault.Of(err).Hint)
+			err = fault.New(fault.NotFound, "%s, and no controller could be asked for devices without an agent", fault.Of(err).Message).Try("%s", fault.Of(err).Hint).
+				Says(fault.NoController)
 		}
 	}
 	if err != nil {

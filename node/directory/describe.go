@@ -27,6 +27,7 @@ func Describe(log trust.Shown, d trust.Device, onlineStates presence.Sight) *war
 	out.Final = d.Final // the record cannot be renewed
 	out.Unconfirmed = d.Unconfirmed
 	out.Removed = d.Removed
+	out.Left = d.Revoked && log.HasLeft(d)
 
 	if isStockClient := d.Client != nil; isStockClient {
 		out.Role = client.RoleClient

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -166,7 +167,7 @@ func (f *Finder) findOnController(ctx context.Context, req *fleetv1.FindRequest)
 		// The next page begins after the last name, which must advance for the loop to end.
 		last := page.GetDevices()[n-1].GetRecord().GetName()
 		if last <= req.GetAfter() {
-			return nil, fault.New(fault.Unavailable, "a controller has listed devices out of order").Try("again")
+			return nil, fault.New(fault.Unavailable, "a controller has listed devices out of order").Try("again").Says(fault.ControllerWrong)
 		}
 		req.After = last
 		req.Offset = 0
@@ -267,7 +268,7 @@ func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, 
 	total = max(total, len(inSets))
 	if total > MaxFromDeviceSets {
 		return nil, nil, fault.New(fault.Invalid, "the selector stands for %d devices without an agent, but may stand for at most %d", total, MaxFromDeviceSets).
-			Try("one source, area or model at a time")
+			Try("one source, area or model at a time").Says(fault.TooMany, strconv.Itoa(MaxFromDeviceSets))
 	}
 	return chosen, inSets, nil
 }

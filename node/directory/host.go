@@ -57,7 +57,8 @@ func FindHost(log trust.Shown, text string) (*Host, error) {
 	}
 
 	if len(matchNames) > 1 {
-		return nil, fault.New(fault.Conflict, "%q matches %d hosts", text, len(matchNames)).Try("one with its site, such as %s or %s", matchNames[0], matchNames[1])
+		return nil, fault.New(fault.Conflict, "%q matches %d hosts", text, len(matchNames)).Try("one with its site, such as %s or %s", matchNames[0], matchNames[1]).
+			Says(fault.AmbiguousName, text)
 	}
 	return found, nil
 }
@@ -78,7 +79,7 @@ func findHostInSite(log trust.Shown, name, label string) (*Host, error) {
 
 	h, ok := site.Host(name)
 	if !ok {
-		return nil, fault.New(fault.NotFound, "site %s has no host %.80q", site.Label, name).Try("warren gateway hosts")
+		return nil, fault.New(fault.NotFound, "site %s has no host %.80q", site.Label, name).Try("warren gateway hosts").Says(fault.NoSuchName, name)
 	}
 	return hostOf(log, site, h), nil
 }
@@ -100,7 +101,8 @@ func NotForHosts(h *Host) *fault.Error {
 // Unreachable returns the most informative error, given the errors from all of h's gateways.
 func (h *Host) Unreachable(errs []error) error {
 	if len(errs) == 0 {
-		return fault.New(fault.Unavailable, "%s cannot be reached: its site has no gateway", h).Try("warren invite --role gateway --site %s", h.Site)
+		return fault.New(fault.Unavailable, "%s cannot be reached: its site has no gateway", h).Try("warren invite --role gateway --site %s", h.Site).
+			Says(fault.NoGateway, h.Site)
 	}
 
 	// Any error says more than that a gateway is offline or does not respond.

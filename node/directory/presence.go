@@ -1,21 +1,42 @@
 package directory
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/search"
+	"warren/mesh/identity"
+	"warren/node/client"
 	"warren/node/presence"
 )
 
-// addControllersPresence gives the machines that this one may not meet the state that a controller sees.
-// That is for a technician with a grant of "monitor", which connects no machines. Without an answer, they
-// keep the state no-access.
+// Monitored returns a function that reports whether this machine's technician reads a machine as its
+// manager, or by a grant of "monitor". Neither of those connects machines.
+func (dir *Devices) Monitored() func(*fleetv1.DeviceRecord) bool {
+	now := dir.View.Now()
+	technician, isKnown := now.Log.TechnicianOfNode(dir.Caller.Self)
+	granted := now.Policy.Monitored(now.Log, technician, time.Now())
+	hasAny := isKnown && !technician.Admin && (len(technician.Mandates) > 0 || !granted.None())
+
+	return func(d *fleetv1.DeviceRecord) bool {
+		if !hasAny || d.GetOwnership() == "byod" || d.GetRole() == client.RoleClient {
+			return false
+		}
+		return technician.Manages(d.GetCustomer()) || granted.Has(identity.CustomerCode(d.GetCustomer()))
+	}
+}
+
+// addControllersPresence gives the monitored machines that this one may not meet the state that a
+// controller sees. Without an answer, their state is unknown.
 func (f *Finder) addControllersPresence(ctx context.Context, devices []search.Device) {
-	now := f.devices.View.Now()
-	technician, isKnown := now.Log.TechnicianOfNode(f.devices.Caller.Self)
-	if !isKnown || technician.Admin || now.Policy.Monitored(now.Log, technician, time.Now()).None() {
+	isMonitored := f.devices.Monitored()
+	isUnseen := func(d search.Device) bool {
+		return d.Record.GetState() == presence.StateNoAccess && isMonitored(d.Record)
+	}
+	if !slices.ContainsFunc(devices, isUnseen) {
 		return
 	}
 
@@ -25,9 +46,9 @@ func (f *Finder) addControllersPresence(ctx context.Context, devices []search.De
 		return err
 	})
 	for _, d := range devices {
-		if state := seen.GetStates()[d.Record.GetId()]; state != "" && d.Record.GetState() == presence.StateNoAccess {
-			d.Record.State = state
-			d.Record.Online = state == presence.StateOnline
+		if isUnseen(d) {
+			d.Record.State = cmp.Or(seen.GetStates()[d.Record.GetId()], presence.StateUnknown)
+			d.Record.Online = d.Record.GetState() == presence.StateOnline
 		}
 	}
 }

@@ -136,7 +136,7 @@ func (s Service) RemoveSearch(ctx context.Context, req *fleetv1.RemoveSearchRequ
 		return nil, err
 	}
 	if search == nil && alert == nil {
-		return nil, fault.New(fault.NotFound, "there is no search %.70q", name).Try("warren searches")
+		return nil, fault.New(fault.NotFound, "there is no search %.70q", name).Try("warren searches").Says(fault.NoSuchName, name)
 	}
 
 	_, err = dir.newAlertWriter(ctx, document.Draft{Name: name, Customer: alert.GetCustomer()}, alert, "")
@@ -160,9 +160,10 @@ func (dir *Devices) checkSearch(ctx context.Context, name, query string) error {
 	// Users type searches' names in place of devices, so no device or source may have the name.
 	switch _, lookupErr := dir.Live(name); {
 	case !isSearchName(name):
-		return fault.New(fault.Invalid, "a search cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as low-disk", identity.MaxName)
+		return fault.New(fault.Invalid, "a search cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as low-disk", identity.MaxName).
+			Says(fault.BadName, name)
 	case lookupErr == nil:
-		return fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search")
+		return fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search").Says(fault.NameInUse, name)
 	case query == "":
 		return fault.New(fault.Invalid, "the search is empty").Try("true, to match every machine")
 	}
@@ -170,10 +171,10 @@ func (dir *Devices) checkSearch(ctx context.Context, name, query string) error {
 	finder := dir.Finder(ctx)
 	all, _ := finder.WithAgentless(ctx, finder.All(ctx))
 	if _, ok := finder.agentlessByName(name, all); ok {
-		return fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search")
+		return fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search").Says(fault.NameInUse, name)
 	}
 	if source, _ := finder.findSource(name, finder.Sources(ctx)); source != nil {
-		return fault.New(fault.Invalid, "%q is a source", name).Try("another name for the search")
+		return fault.New(fault.Invalid, "%q is a source", name).Try("another name for the search").Says(fault.NameInUse, name)
 	}
 
 	// Try the query here, and on a controller for the devices that only controllers know.
@@ -210,11 +211,13 @@ func (dir *Devices) newAlertWriter(ctx context.Context, search document.Draft, o
 	switch {
 	case old != nil && !mayDecideFor(old.GetCustomer()):
 		return nil, fault.New(fault.Denied, "the search %s raises alerts, so only an admin or its customer's manager can change it", search.Name).
-			Try("ask %s, or save the search under another name", old.GetAuthor())
+			Try("ask %s, or save the search under another name", old.GetAuthor()).Says(fault.AlertsNeedManager)
 	case severity != "" && !mayDecideFor(search.Customer) && len(person.Mandates) > 0:
-		return nil, fault.New(fault.Denied, "a manager's search can alert only for a customer that they manage").Try("--customer %s", person.Mandates[0].Customer)
+		return nil, fault.New(fault.Denied, "a manager's search can alert only for a customer that they manage").Try("--customer %s", person.Mandates[0].Customer).
+			Says(fault.ChooseCustomer)
 	case severity != "" && !mayDecideFor(search.Customer):
-		return nil, fault.New(fault.Denied, "only admins and managers can make a search alert").Try("again without --alert, and then ask one of them")
+		return nil, fault.New(fault.Denied, "only admins and managers can make a search alert").Try("again without --alert, and then ask one of them").
+			Says(fault.AlertsNeedManager)
 	}
 
 	draft := document.Draft{Kind: fleet.SearchAlertDocument, Name: search.Name, Customer: search.Customer, Deleted: severity == ""}

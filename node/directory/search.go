@@ -129,7 +129,7 @@ func (f *Finder) callController(ctx context.Context, required bool, call func(co
 	f.optionalTimedOut = false
 	if f.controllerErr != nil && ctx.Err() != nil {
 		f.optionalTimedOut = !required
-		f.controllerErr = fault.New(fault.Unavailable, "no controller answered within %s", timeout).Try("warren status")
+		f.controllerErr = fault.New(fault.Unavailable, "no controller answered within %s", timeout).Try("warren status").Says(fault.NoController)
 	}
 }
 
@@ -159,7 +159,7 @@ func (f *Finder) attachSummaries(ctx context.Context, devices []search.Device, r
 // needed.
 func (f *Finder) explainControllerErr(need string) error {
 	cause := fault.Of(f.controllerErr)
-	return fault.New(cause.Kind, "%s, but %s", need, cause.Message).Try("%s", cause.Hint).Because(cause.Reason)
+	return fault.New(cause.Kind, "%s, but %s", need, cause.Message).Try("%s", cause.Hint).Because(cause.Reason).Says(cause.Said.Code, cause.Said.Args...)
 }
 
 // All returns the machines of the mesh sorted by name, including revoked machines.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -53,7 +54,8 @@ func (f *Finder) Selected(ctx context.Context, selector []string, devices []sear
 	case n == 0:
 		return devices, nil
 	case n > MaxSelector:
-		return nil, fault.New(fault.Invalid, "the selector has %d words, but may have at most %d", n, MaxSelector).Try("a tag or an expression")
+		return nil, fault.New(fault.Invalid, "the selector has %d words, but may have at most %d", n, MaxSelector).Try("a tag or an expression").
+			Says(fault.TooMany, strconv.Itoa(MaxSelector))
 	}
 
 	union := make([]search.Verdict, len(devices))
@@ -113,7 +115,8 @@ func (f *Finder) matchWord(ctx context.Context, word string, devices []search.De
 		// No device has the name, and no controller can say whether a saved search has.
 		if f.ExpectsDevices {
 			cause := fault.Of(lookupErr)
-			return nil, fault.New(fault.NotFound, "%s, and no controller could be asked for saved searches", cause.Message).Try("%s", cause.Hint).Because(cause.Reason)
+			return nil, fault.New(fault.NotFound, "%s, and no controller could be asked for saved searches", cause.Message).Try("%s", cause.Hint).Because(cause.Reason).
+				Says(fault.NoController)
 		}
 		return nil, f.explainControllerErr(fmt.Sprintf("no device %q in this mesh; it may be a saved search", word))
 	case lookupErr != nil:
@@ -190,7 +193,8 @@ func (f *Finder) savedQuery(ctx context.Context, word string, required bool) (st
 }
 
 func ambiguousNameError(word, id string) error {
-	return fault.New(fault.Invalid, "%q is both a device and a saved search", word).Try("%s for the device, or save the search under another name", id)
+	return fault.New(fault.Invalid, "%q is both a device and a saved search", word).Try("%s for the device, or save the search under another name", id).
+		Says(fault.AmbiguousName, word)
 }
 
 // NoMatch returns the error for a selector that matches no machine.
@@ -199,7 +203,7 @@ func (f *Finder) NoMatch(selector []string) error {
 	if f.Undecided > 0 {
 		message += fmt.Sprintf("; left out %d for which a field of the search is unknown", f.Undecided)
 	}
-	return fault.New(fault.NotFound, "%s", message).Try("warren devices")
+	return fault.New(fault.NotFound, "%s", message).Try("warren devices").Says(fault.NoMatch)
 }
 
 // Summarised returns all unrevoked machines that run warren, and the subset that a selector

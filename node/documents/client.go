@@ -104,7 +104,7 @@ func (c *Client) readAndVerify(ctx context.Context, req *fleetv1.ReadDocumentsRe
 		}
 		if err != nil {
 			return Stored{}, fault.New(fault.Conflict, "a controller sent a document that this machine cannot verify: %w", err).
-				Try("again in a moment, then warren audit verify")
+				Try("again in a moment, then warren audit verify").Says(fault.ControllerWrong)
 		}
 		out.Versions = append(out.Versions, v)
 	}
@@ -149,5 +149,5 @@ func noDocument(kind, name string) error {
 	if name == "" {
 		return fault.New(fault.NotFound, "no %s file has been applied", kind).Because(client.NoDocument).Try("apply one first")
 	}
-	return fault.New(fault.NotFound, "there is no %s %.70q", kind, name).Because(client.NoDocument).Try("another name")
+	return fault.New(fault.NotFound, "there is no %s %.70q", kind, name).Because(client.NoDocument).Try("another name").Says(fault.NoSuchName, name)
 }

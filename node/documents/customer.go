@@ -42,7 +42,7 @@ func (c *Client) CustomerFor(ctx context.Context, requested *string, old *fleetv
 
 	code := identity.CustomerCode(*requested)
 	if !meshPolicy.Declares(code) || !visible.Customer(code) {
-		return "", fault.New(fault.NotFound, "there is no customer %.70q", *requested).Try("warren customers")
+		return "", fault.New(fault.NotFound, "there is no customer %.70q", *requested).Try("warren customers").Says(fault.NoSuchName, *requested)
 	}
 	return code, nil
 }

@@ -71,7 +71,7 @@ func (s Service) CheckRequestChange(technician, kind, name, customer string) err
 
 	scope := s.Roster().ScopeOf(technician)
 	if !scope.HasCustomer(customer) || !s.newRequestReader(scope, s.Keeper.Set()).sees(name) {
-		return fault.New(fault.Denied, "%s may neither make nor decide this request", technician).Try("warren pending --requests")
+		return fault.New(fault.Denied, "%s may neither make nor decide this request", technician).Try("warren pending --requests").Says(fault.NotGranted)
 	}
 	return nil
 }

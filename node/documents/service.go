@@ -133,7 +133,7 @@ func checkMayRead(reader fleet.Scope, kind string) error {
 			Try("again on an admin's machine; warren technicians lists them").Says(fault.NotAdmin)
 	case reader.Confined() && !rules.Named && !forEveryTechnician(kind):
 		// A kind without names has a single document, which covers all customers.
-		return fault.New(fault.Denied, "the %s file is for all customers, and technician %q sees only some", kind, reader.Name).Try("ask an admin")
+		return fault.New(fault.Denied, "the %s file is for all customers, and technician %q sees only some", kind, reader.Name).Try("ask an admin").Says(fault.NotGranted)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func checkMayChangeJob(reader fleet.Scope, job []*document.Version, named bool) 
 	case !named:
 		return fault.New(fault.Invalid, "jobs are not listed among the documents").Try("warren job list")
 	case len(job) > 0 && !reader.Admin && reader.Name != job[0].Author:
-		return fault.New(fault.Denied, "job %.8s belongs to %s", job[0].Name, job[0].Author).Try("ask %s or an admin", job[0].Author)
+		return fault.New(fault.Denied, "job %.8s belongs to %s", job[0].Name, job[0].Author).Try("ask %s or an admin", job[0].Author).Says(fault.BelongsTo, job[0].Author)
 	}
 	return nil
 }
@@ -202,7 +202,7 @@ func (s Service) Await(ctx context.Context, req *fleetv1.AwaitDocumentsRequest) 
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, fault.New(fault.Unavailable, "this controller is behind the others").Try("warren controllers")
+			return nil, fault.New(fault.Unavailable, "this controller is behind the others").Try("warren controllers").Says(fault.ControllerNotReady)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -87,9 +88,11 @@ func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, erro
 	case !known:
 		return nil, fault.New(fault.Invalid, "there are no documents of kind %.40q", d.Kind).Try("rules, receivers, storage, silence, search or report")
 	case kind.Named && !identity.ValidName(d.Name):
-		return nil, fault.New(fault.Invalid, "a %s cannot be named %.70q", d.Kind, d.Name).Try("up to %d of a-z, 0-9 and '-'", identity.MaxName)
+		return nil, fault.New(fault.Invalid, "a %s cannot be named %.70q", d.Kind, d.Name).Try("up to %d of a-z, 0-9 and '-'", identity.MaxName).
+			Says(fault.BadName, d.Name)
 	case len(d.Body) > kind.MaxBody:
-		return nil, fault.New(fault.Invalid, "a %s document may have at most %d KiB", d.Kind, kind.MaxBody>>10).Try("a shorter one")
+		return nil, fault.New(fault.Invalid, "a %s document may have at most %d KiB", d.Kind, kind.MaxBody>>10).Try("a shorter one").
+			Says(fault.TextTooLong, strconv.Itoa(kind.MaxBody))
 	}
 
 	if err := c.View.GateControllers(kind.Since, fmt.Sprintf("documents of kind %q can be stored", d.Kind)); err != nil {
@@ -124,14 +127,16 @@ func (w *Writer) Edit(ctx context.Context, edit func(old *fleetv1.DocumentVersio
 		// All customers share one namespace, so a document hidden from this machine may have the
 		// name.
 		if c := w.client; w.sawNoVersion && pause >= hiddenNamePause && c.View.Shown(c.Caller.Self).Hides() {
-			return nil, fault.New(fault.Conflict, "the name %q is not available", w.Draft.Name).Try("another name, such as one with your customer's code")
+			return nil, fault.New(fault.Conflict, "the name %q is not available", w.Draft.Name).Try("another name, such as one with your customer's code").
+				Says(fault.NameInUse, w.Draft.Name)
 		}
 
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-timeout:
-			return nil, fault.New(fault.Unavailable, "the document keeps changing, or a controller is behind the others").Try("again, then warren controllers")
+			return nil, fault.New(fault.Unavailable, "the document keeps changing, or a controller is behind the others").Try("again, then warren controllers").
+				Says(fault.TooManyChanges)
 		case <-time.After(pause):
 		}
 	}
@@ -142,7 +147,8 @@ func (w *Writer) Edit(ctx context.Context, edit func(old *fleetv1.DocumentVersio
 func (w *Writer) EditMessage(ctx context.Context, body proto.Message, edit func() error) error {
 	_, err := w.Edit(ctx, func(old *fleetv1.DocumentVersion) (err error) {
 		if err := proto.Unmarshal(old.GetBody(), body); err != nil {
-			return fault.New(fault.Conflict, "this machine cannot read %s: %w", titleOf(w.Draft.Kind, w.Draft.Name), err).Try("again after upgrading it")
+			return fault.New(fault.Conflict, "this machine cannot read %s: %w", titleOf(w.Draft.Kind, w.Draft.Name), err).Try("again after upgrading it").
+				Says(fault.ThisOutdated)
 		}
 		if err := edit(); err != nil {
 			return err
@@ -233,7 +239,8 @@ func (w *Writer) checkMayReplace(old *fleetv1.DocumentVersion) error {
 	case old == nil && d.Deleted:
 		return noDocument(d.Kind, d.Name)
 	case old != nil && mustBeAuthor && old.GetAuthor() != w.Author.Name:
-		return fault.New(fault.Denied, "%s %q belongs to %s", d.Kind, d.Name, old.GetAuthor()).Try("ask %s or an admin", old.GetAuthor())
+		return fault.New(fault.Denied, "%s %q belongs to %s", d.Kind, d.Name, old.GetAuthor()).Try("ask %s or an admin", old.GetAuthor()).
+			Says(fault.BelongsTo, old.GetAuthor())
 	}
 	return nil
 }
@@ -276,19 +283,19 @@ func (w *Writer) explainRefusal(err error) error {
 	switch {
 	case errors.Is(err, state.ErrFull) && isOfMonitoring:
 		return fault.New(fault.Conflict, "there is no room for more silences, saved searches and report schedules").Because("full").
-			Try("again after removing some; warren alerts silences lists the silences")
+			Try("again after removing some; warren alerts silences lists the silences").Says(fault.NoRoom)
 	case errors.Is(err, state.ErrOften) && isOfMonitoring:
 		return fault.New(fault.Conflict, "you have made too many changes in a short time").Because("often").
-			Try("again in a minute; warren alerts maintenance silences many machines at once")
+			Try("again in a minute; warren alerts maintenance silences many machines at once").Says(fault.TooManyChanges)
 	case errors.Is(err, state.ErrDenied) && w.Kind.Delegable && !w.Author.Admin: // not this manager's customer
 		return caller.Refusal(trust.OutsideMandate(fmt.Sprintf("no mandate of %s covers the %s %s", w.Author.Name, w.Draft.Kind, w.Draft.Name)))
 	case errors.Is(err, state.ErrFull) && w.Kind.Job:
 		return fault.New(fault.Conflict, "the controllers have no room for more jobs").Because("full").
-			Try("warren run, which needs none; a job makes room %d days after it has expired or was cancelled", document.JobRetention/(24*time.Hour))
+			Try("warren run, which needs none; a job makes room %d days after it has expired or was cancelled", document.JobRetention/(24*time.Hour)).Says(fault.NoRoom)
 	case errors.Is(err, state.ErrFull):
-		return fault.New(fault.Conflict, "there is no room for more %ss", w.Draft.Kind).Because("full").Try("again after removing some")
+		return fault.New(fault.Conflict, "there is no room for more %ss", w.Draft.Kind).Because("full").Try("again after removing some").Says(fault.NoRoom)
 	case errors.Is(err, state.ErrOften):
-		return fault.New(fault.Conflict, "you have made too many changes in a short time").Because("often").Try("again in a minute")
+		return fault.New(fault.Conflict, "you have made too many changes in a short time").Because("often").Try("again in a minute").Says(fault.TooManyChanges)
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"io"
+	"strconv"
 	"unicode/utf8"
 
 	"filippo.io/age"
@@ -26,7 +27,7 @@ const minLength = 8
 // Check refuses a new passphrase that is too short. The empty one stands for none, and passes.
 func Check(passphrase string) error {
 	if passphrase != "" && utf8.RuneCountInString(passphrase) < minLength {
-		return fault.New(fault.Invalid, "a passphrase needs at least %d characters", minLength).Try("a few words")
+		return fault.New(fault.Invalid, "a passphrase needs at least %d characters", minLength).Try("a few words").Says(fault.ShortPassphrase, strconv.Itoa(minLength))
 	}
 	return nil
 }
@@ -118,7 +119,7 @@ func Recover(k *statedir.SealedKey, recovery ed25519.PrivateKey) ([]byte, error)
 	}
 
 	errWrongKey := fault.New(fault.Denied, "that is not this mesh's recovery key, or it is newer than the passphrase").
-		Try("the recovery key that was valid when the passphrase was set; or " + problem.AppointAdmin + " --revoke NAME")
+		Try("the recovery key that was valid when the passphrase was set; or " + problem.AppointAdmin + " --revoke NAME").Says(fault.WrongRecoveryKey)
 	return decryptSeed(k.Recovery, k.Public, identity, errWrongKey)
 }
 

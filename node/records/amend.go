@@ -133,7 +133,7 @@ func (e *Editor) Amend(ctx context.Context, key ed25519.PrivateKey, draft func(v
 			return 0, err
 		}
 	}
-	return 0, fault.New(fault.Unavailable, "too many changes at once").Try("again")
+	return 0, fault.New(fault.Unavailable, "too many changes at once").Try("again").Says(fault.TooManyChanges)
 }
 
 // Sign signs the amendment, split into as many changes as needed, and returns the resulting log.
@@ -160,9 +160,9 @@ func Unchangeable(err error) error {
 	reason := func(kind error) string { return strings.TrimPrefix(err.Error(), kind.Error()+": ") }
 	switch {
 	case errors.Is(err, trust.ErrDuplicate):
-		return fault.New(fault.Conflict, "%w", err).Try("another name; the name that a machine joined under stays reserved for it")
+		return fault.New(fault.Conflict, "%w", err).Try("another name; the name that a machine joined under stays reserved for it").Says(fault.NameReserved)
 	case errors.Is(err, trust.ErrOverlap):
-		return fault.New(fault.Conflict, "%s", reason(trust.ErrOverlap)).Try("warren gateway routes")
+		return fault.New(fault.Conflict, "%s", reason(trust.ErrOverlap)).Try("warren gateway routes").Says(fault.RoutesOverlap, reason(trust.ErrOverlap))
 	case errors.Is(err, trust.ErrInvalid):
 		return fault.New(fault.Invalid, "%s", reason(trust.ErrInvalid))
 	case errors.Is(err, trust.ErrUnauthorised), errors.Is(err, trust.ErrRevoked):

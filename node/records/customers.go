@@ -142,7 +142,7 @@ func (m *Machines) checkPollerCustomers(ctx context.Context, e *warrenv1.RecordE
 		for _, poller := range Pollers(s, log) {
 			if moved[poller.ID] {
 				return fault.New(fault.Conflict, "%s polls the source %s, which does not belong to the customer %s", poller.Name, s.GetName(), e.GetCustomer()).
-					Try("warren sources set %s --poller NODE, or remove the source", s.GetName())
+					Try("warren sources set %s --poller NODE, or remove the source", s.GetName()).Says(fault.PollsForOther, poller.Name, s.GetName())
 			}
 		}
 	}
@@ -158,5 +158,5 @@ func mixedSiteError(name, customer string, other trust.Device) *fault.Error {
 	}
 
 	return fault.New(fault.Conflict, "the gateways of site %q must belong to one customer, since each can take over its LAN, but %s belongs to %s and %s would belong to %s",
-		other.Site, other.Name, owner(other.Customer), name, owner(customer)).Because("other-customer")
+		other.Site, other.Name, owner(other.Customer), name, owner(customer)).Because("other-customer").Says(fault.MixedSite, other.Site)
 }

@@ -54,5 +54,5 @@ func (e *Editor) unreadyError(what string, older, unknown []string) error {
 	}
 
 	return fault.New(fault.Unavailable, "%s once every machine has this version of warren, but %s", what, strings.Join(reasons, ", and ")).
-		Because("early").Try("%s, or warren revoke %s", hint, first)
+		Because("early").Try("%s, or warren revoke %s", hint, first).Says(fault.MembersOutdated)
 }

@@ -41,7 +41,7 @@ func (e *Editor) Append(ctx context.Context, sign func(*trust.Log) ([]*warrenv1.
 			return err
 		}
 	}
-	return fault.New(fault.Unavailable, "too many changes at once").Try("again")
+	return fault.New(fault.Unavailable, "too many changes at once").Try("again").Says(fault.TooManyChanges)
 }
 
 // SigningEntry returns a sign function for Append that signs one entry. trust.Log.Draft lists the

@@ -91,11 +91,11 @@ func (e *Editor) CheckNames(ctx context.Context, before, after *trust.Log) error
 	isSource := e.SourceLookup(ctx, len(added))
 	for _, name := range slices.Sorted(maps.Keys(added)) {
 		if isSource(name) {
-			return fault.New(fault.Conflict, "%s cannot be called %q, which is the name of a source", added[name], name).Try("another name")
+			return fault.New(fault.Conflict, "%s cannot be called %q, which is the name of a source", added[name], name).Try("another name").Says(fault.NameInUse, name)
 		}
 		if t, _ := after.TechnicianByName(name); t.Revoked && e.View.Now().Policy.Names(name) {
 			return fault.New(fault.Conflict, "%s called %q would get the grants of the revoked technician of that name", added[name], name).
-				Try("another name, or first warren technicians remove %s", name)
+				Try("another name, or first warren technicians remove %s", name).Says(fault.WouldInherit, name)
 		}
 	}
 	return nil

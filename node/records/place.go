@@ -84,10 +84,10 @@ func (e *Editor) Customer(ctx context.Context, query string) (string, error) {
 	if len(fitting) == 1 {
 		return fitting[0], nil
 	} else if len(fitting) > 1 {
-		return "", fault.New(fault.Invalid, "%.130q fits the customers %s", query, fault.FirstNames(fitting)).Try("one of these codes")
+		return "", fault.New(fault.Invalid, "%.130q fits the customers %s", query, fault.FirstNames(fitting)).Try("one of these codes").Says(fault.AmbiguousName, query)
 	}
 
-	missing := fault.New(fault.NotFound, "there is no customer %.130q", query)
+	missing := fault.New(fault.NotFound, "there is no customer %.130q", query).Says(fault.NoSuchName, query)
 	if near := identity.Nearest(query, codes); near != "" {
 		return "", missing.Try("%s, or warren customers", near)
 	}
@@ -177,7 +177,8 @@ func (sites Sites) Find(query string) (Site, error) {
 	case len(found) == 1 || trust.SiteLabel(found[0].Name) == trust.SiteLabel(query):
 		return found[0], nil
 	default:
-		return Site{}, fault.New(fault.Conflict, "%d customers have a site %.130q", len(found), query).Try("%q or %q", found[0].Name, found[1].Name)
+		return Site{}, fault.New(fault.Conflict, "%d customers have a site %.130q", len(found), query).Try("%q or %q", found[0].Name, found[1].Name).
+			Says(fault.AmbiguousName, query)
 	}
 }
 
@@ -205,13 +206,13 @@ func (sites Sites) resolveForCustomer(query, code string) (Site, error) {
 	hasOtherCustomersPrefix := isExactMatch && identity.ShortSite(query, found[0].Customer) != query
 	if hasOtherCustomersPrefix {
 		return Site{}, fault.New(fault.Conflict, "the site %q belongs to the customer %s, not to %s", query, found[0].Customer, code).
-			Try("--site %q", identity.ShortSite(query, found[0].Customer))
+			Try("--site %q", identity.ShortSite(query, found[0].Customer)).Says(fault.SiteOfOther, query, found[0].Customer)
 	}
 
 	// The site is new. Give it the customer's prefix, unless the user has typed that already.
 	name := identity.CustomerSite(code, identity.ShortSite(query, code))
 	if other, taken := sites[trust.SiteLabel(name)]; taken && other.Customer != code {
-		return Site{}, fault.New(fault.Conflict, "the site %q would have the same label as %q", name, other.Name).Try("another name")
+		return Site{}, fault.New(fault.Conflict, "the site %q would have the same label as %q", name, other.Name).Try("another name").Says(fault.SiteAlike, other.Name)
 	}
 	return Site{name, code}, nil
 }

@@ -59,7 +59,8 @@ func (e *Editor) commitPolicy(ctx context.Context, key ed25519.PrivateKey, text 
 		case currentHash == hash && current != revision: // the same text was committed meanwhile
 			return current, nil
 		case current != revision:
-			return 0, fault.New(fault.Conflict, "somebody else has replaced the policy in the meantime; it is now at revision %d", current).Try("warren policy show")
+			return 0, fault.New(fault.Conflict, "somebody else has replaced the policy in the meantime; it is now at revision %d", current).Try("warren policy show").
+				Says(fault.ChangedMeanwhile)
 		}
 
 		entry, err := trust.SignEntry(log.Draft(time.Now(), &warrenv1.PolicyRecord{Hash: hash[:], Revision: revision + 1}), key)
@@ -75,7 +76,7 @@ func (e *Editor) commitPolicy(ctx context.Context, key ed25519.PrivateKey, text 
 			return 0, err
 		}
 	}
-	return 0, fault.New(fault.Unavailable, "too many changes at once").Try("again")
+	return 0, fault.New(fault.Unavailable, "too many changes at once").Try("again").Says(fault.TooManyChanges)
 }
 
 // FreeAddresses releases the IPv4 addresses of newly revoked machines, if the range is getting

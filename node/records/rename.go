@@ -203,7 +203,7 @@ func CheckFollow(what string, dependents []Dependent) error {
 		return nil
 	}
 	return fault.New(fault.Conflict, "%s cannot be renamed, because the new name cannot be put into %s", what, fault.FirstNames(stuck)).
-		Try("again after adding the new name there, or after ending or removing that; or another name")
+		Try("again after adding the new name there, or after ending or removing that; or another name").Says(fault.RenameBlocked, fault.FirstNames(stuck))
 }
 
 // Follow gives all dependents their new name. The rename is in force by then, so it goes on after an
@@ -221,7 +221,8 @@ func Follow(ctx context.Context, dependents []Dependent) error {
 	if first == nil {
 		return nil
 	}
-	return fault.New(fault.KindOf(first), "the new name is in force, but is missing from %s: %w", strings.Join(left, ", "), first).Try("put it there by hand")
+	return fault.New(fault.KindOf(first), "the new name is in force, but is missing from %s: %w", strings.Join(left, ", "), first).Try("put it there by hand").
+		Says(fault.RenameIncomplete, strings.Join(left, ", "))
 }
 
 // Describe returns the What of a Dependent that has a name.

@@ -60,7 +60,7 @@ func (e *Editor) checkHiddenDependents(ctx context.Context, renames []Rename) er
 		_, err := service.Check(ctx, &warrenv1.CheckRenameRequest{Device: r.Old[0], Name: r.New})
 		if err != nil && fault.Of(err).Reason == controller.TooOld {
 			return fault.New(fault.Unavailable, "the controllers are too old to tell whether anything that is hidden from you names %q", r.Old[0]).
-				Try("ask an admin to rename it, or to upgrade a controller")
+				Try("ask an admin to rename it, or to upgrade a controller").Says(fault.ControllersOutdated)
 		} else if err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -94,7 +95,8 @@ func (s Service) Change(ctx context.Context, req *warrenv1.ChangeRecordsRequest)
 			return a, err
 		}
 		if shown := req.GetShown(); shown != "" && shown != effectDigest(out.GetEffect()) {
-			return a, fault.New(fault.Conflict, "something has changed in the meantime, and the effect would differ from what was shown").Try("again")
+			return a, fault.New(fault.Conflict, "something has changed in the meantime, and the effect would differ from what was shown").Try("again").
+				Says(fault.ChangedSinceShown)
 		}
 		dependents, err = m.dependentsOf(ctx, a, snapshot.Log)
 		return a, err
@@ -232,7 +234,8 @@ func (m *Machines) memberChanges(snapshot view.Now, visible policy.Visibility, e
 		change := changeOf(d, deviceEdit)
 		if e.GetUndo() {
 			if change = reversals[d.ID]; change == nil {
-				return nil, fault.New(fault.Conflict, "%s was never changed, so there is nothing to undo", d.Name).Try("warren device %s", d.Name)
+				return nil, fault.New(fault.Conflict, "%s was never changed, so there is nothing to undo", d.Name).Try("warren device %s", d.Name).
+					Says(fault.NothingToUndo)
 			}
 		}
 		if change != nil {
@@ -267,7 +270,8 @@ func checkRoles(log *trust.Log, changes []*warrenv1.MemberChange) error {
 	for _, c := range changes {
 		switch d, _ := log.Device(identity.NodeID(c.GetNode())); {
 		case c.GetGateway() && d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD:
-			return fault.New(fault.Denied, "%s is a private machine, so it cannot be a gateway", d.Name).Try("a managed machine in that LAN")
+			return fault.New(fault.Denied, "%s is a private machine, so it cannot be a gateway", d.Name).Try("a managed machine in that LAN").
+				Says(fault.NotManaged, d.Name)
 		case c.Gateway != nil && !c.GetGateway():
 			formerGateways[d.ID] = d.Name
 		}
@@ -275,7 +279,8 @@ func checkRoles(log *trust.Log, changes []*warrenv1.MemberChange) error {
 
 	for d := range log.Devices() {
 		if d.Client != nil && !d.Revoked && formerGateways[d.Client.Gateway] != "" {
-			return fault.New(fault.Conflict, "%s is the gateway of the WireGuard client %s", formerGateways[d.Client.Gateway], d.Name).Try("warren revoke %s", d.Name)
+			return fault.New(fault.Conflict, "%s is the gateway of the WireGuard client %s", formerGateways[d.Client.Gateway], d.Name).Try("warren revoke %s", d.Name).
+				Says(fault.GatewayOfClient, formerGateways[d.Client.Gateway], d.Name)
 		}
 	}
 	return nil
@@ -292,11 +297,11 @@ func CheckEdit(e *warrenv1.RecordEdit) error {
 	hasChanges := setsPlace || setsField || len(e.GetAddTags())+len(e.GetRemoveTags()) > 0
 	switch n := len(e.GetDevices()); {
 	case n == 0 || n > maxEdited:
-		return fault.New(fault.Invalid, "%d devices, but 1 to %d can be changed at once", n, maxEdited)
+		return fault.New(fault.Invalid, "%d devices, but 1 to %d can be changed at once", n, maxEdited).Says(fault.TooMany, strconv.Itoa(maxEdited))
 	case e.GetUndo() && hasChanges:
 		return fault.New(fault.Invalid, "--undo cannot be combined with other changes")
 	case !e.GetUndo() && !hasChanges:
-		return fault.New(fault.Invalid, "there is nothing to change").Try("warren device set --help")
+		return fault.New(fault.Invalid, "there is nothing to change").Try("warren device set --help").Says(fault.NothingToChange)
 	case e.Name != nil && n > 1:
 		return fault.New(fault.Invalid, "%d devices cannot have the same name", n).Try("one device at a time")
 	}
@@ -308,7 +313,7 @@ func CheckEdit(e *warrenv1.RecordEdit) error {
 	}
 	for _, t := range e.GetAddTags() {
 		if slices.Contains(e.GetRemoveTags(), t) {
-			return fault.New(fault.Invalid, "tag %q cannot be both added and removed", t)
+			return fault.New(fault.Invalid, "tag %q cannot be both added and removed", t).Says(fault.TagBothWays, t)
 		}
 	}
 	return CheckWords("", e.GetAddTags())

@@ -92,7 +92,7 @@ func CheckSpelling(before, after trust.Records, name string) error {
 	for _, other := range siteSpellings(after, name) {
 		if other != name {
 			return fault.New(fault.Conflict, "there is already a site %q, and %q would have the same label, %s", other, name, trust.SiteLabel(name)).
-				Try("--site %q", other)
+				Try("--site %q", other).Says(fault.SiteAlike, other)
 		}
 	}
 	return nil

@@ -98,7 +98,7 @@ func (c *Cache) GateControllers(format uint32, what string) error {
 		return nil
 	}
 	return fault.New(fault.Unavailable, "%s once every controller has this version of warren, but %s", what, fault.RunOlder(older)).
-		Because("early").Try("upgrade %s", older[0])
+		Because("early").Try("upgrade %s", older[0]).Says(fault.ControllersOutdated)
 }
 
 // Reads reports whether a member reads a format. It is true if the member has reported none.

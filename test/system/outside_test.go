@@ -177,7 +177,7 @@ func TestOnlyTheListedRoutesAnswerFromOutside(t *testing.T) {
 	sameRoutes("a phone", phone.routesWithout(bearer, 404), forStrangers+`
 		ConsoleService/Whoami ConsoleService/Watch NodeService/Devices NodeService/Technicians MeaningService/Mine SearchService/Search
 		AlertService/List SourceService/Kinds SourceService/List CustomerService/List SiteService/List
-		SilenceService/Acknowledge SilenceService/Silence SilenceService/End DeskService/List DeskService/Get DeskService/Write
+		SilenceService/List SilenceService/Acknowledge SilenceService/Silence SilenceService/End DeskService/List DeskService/Get DeskService/Write
 		UserService/List TerminalService/List TerminalService/End RescueService/FindNeighbour KeyService/Unlock AssistService/Create AssistService/List AssistService/End`)
 
 	// Each console takes only its own bearers, and a flood outside leaves both usable.

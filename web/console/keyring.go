@@ -96,7 +96,8 @@ func (k *keyring) redeemTicket(token string, owner int) (bearer string, expires 
 
 	if found == nil || !k.now().Before(found.expires) {
 		// Try adds a hint for the user, and Because a reason for programs.
-		return "", expires, fault.New(fault.Denied, "this address was already used, or has expired").Try("warren console, for a new one").Because("token")
+		return "", expires, fault.New(fault.Denied, "this address was already used, or has expired").Try("warren console, for a new one").Because("token").
+			Says(fault.LinkUsed)
 	}
 
 	random := make([]byte, 8)

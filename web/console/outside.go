@@ -38,6 +38,7 @@ func outsideProcedures() []string {
 		warrenv1connect.MeaningServiceMineProcedure,
 		fleetv1connect.SearchServiceSearchProcedure,
 		fleetv1connect.AlertServiceListProcedure,
+		fleetv1connect.SilenceServiceListProcedure,
 		agentlessv1connect.SourceServiceKindsProcedure,
 		agentlessv1connect.SourceServiceListProcedure,
 		customerv1connect.CustomerServiceListProcedure,

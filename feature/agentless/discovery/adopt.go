@@ -3,6 +3,7 @@ package discovery
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -109,7 +110,8 @@ func (s *survey) hostsToAdopt(ctx context.Context, req *agentlessv1.AdoptRequest
 	for _, a := range req.GetAddresses() {
 		i := slices.IndexFunc(all, func(h foundHost) bool { return slices.Contains(addressesOf(h.GetHost()), a) })
 		if i < 0 {
-			return nil, fault.New(fault.NotFound, "nothing answers at %s", a).Try("warren discover, or warren sources add for a device that is off")
+			return nil, fault.New(fault.NotFound, "nothing answers at %s", a).Try("warren discover, or warren sources add for a device that is off").
+				Says(fault.NothingAnswers, fmt.Sprint(a))
 		}
 		if !slices.Contains(selected, all[i]) {
 			selected = append(selected, all[i])
@@ -191,20 +193,25 @@ func saveRequestFor(found foundHost, req *agentlessv1.AdoptRequest) (*agentlessv
 	target, _ := source.ParseTarget(kind, draft.GetTarget())
 	switch explicit := req.GetKind() != "" || req.GetName() != ""; {
 	case found.GetMember() != "" && !explicit:
-		return save, fault.New(fault.Conflict, "%s is the member %s", address, found.GetMember()).Try("--kind, to poll it as well")
+		return save, fault.New(fault.Conflict, "%s is the member %s", address, found.GetMember()).Try("--kind, to poll it as well").
+			Says(fault.KnownAlready, fmt.Sprint(address), found.GetMember())
 	case len(found.GetSources()) > 0 && !explicit:
-		return save, fault.New(fault.Conflict, "%s is polled already, by %s", address, strings.Join(found.GetSources(), ", ")).Try("--kind, to poll it in another way too")
+		return save, fault.New(fault.Conflict, "%s is polled already, by %s", address, strings.Join(found.GetSources(), ", ")).Try("--kind, to poll it in another way too").
+			Says(fault.KnownAlready, fmt.Sprint(address), strings.Join(found.GetSources(), ", "))
 	case kind == nil && h.GetKind() != "":
-		return save, fault.New(fault.Invalid, "%s needs the kind %.40q, which this machine does not know", address, h.GetKind()).Try("again after upgrading it")
+		return save, fault.New(fault.Invalid, "%s needs the kind %.40q, which this machine does not know", address, h.GetKind()).Try("again after upgrading it").
+			Says(fault.ThisOutdated)
 	case kind == nil:
-		return save, fault.New(fault.Invalid, "%s answers nothing that could be polled", address).Try("again once its firewall lets ping through")
+		return save, fault.New(fault.Invalid, "%s answers nothing that could be polled", address).Try("again once its firewall lets ping through").
+			Says(fault.NothingAnswers, fmt.Sprint(address))
 	case target.Host != address: // A poller has proposed the target, so check it before the admin signs it.
 		return save, fault.New(fault.Invalid, "%s has no target for the kind %s", address, kind.GetName()).Try("warren sources add %s NAME TARGET", kind.GetName())
 	case save.Secret == nil && kind.GetNeedsSecret():
 		return save, fault.New(fault.Invalid, "%s needs a login for %s", address, kind.GetName()).Because(client.SecretNeeded).
-			Try("warren discover adopt %s --username USER --secret-file FILE", address)
+			Try("warren discover adopt %s --username USER --secret-file FILE", address).Says(fault.SecretMissing)
 	case save.Secret == nil && kind.GetName() == "snmp" && found.subnet.lastSweep.GetSecret():
-		return save, fault.New(fault.Invalid, "%s needs the community that it was found with", address).Because(client.SecretNeeded).Try("again with --secret-file FILE")
+		return save, fault.New(fault.Invalid, "%s needs the community that it was found with", address).Because(client.SecretNeeded).Try("again with --secret-file FILE").
+			Says(fault.SecretMissing)
 	}
 	return save, nil
 }

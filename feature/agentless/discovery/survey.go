@@ -84,7 +84,7 @@ func (d *Discovery) newSurvey(ctx context.Context, site string) (*survey, error)
 	}
 
 	if !siteExists {
-		return nil, fault.New(fault.NotFound, "there is no site %.80q with a gateway or a source", site).Try("warren gateway sites")
+		return nil, fault.New(fault.NotFound, "there is no site %.80q with a gateway or a source", site).Try("warren gateway sites").Says(fault.NoGateway, site)
 	}
 
 	slices.SortStableFunc(s.subnets, func(a, b *subnet) int {
@@ -99,10 +99,12 @@ func (d *Discovery) newSurvey(ctx context.Context, site string) (*survey, error)
 func (s *survey) addRoute(site trust.Site, prefix netip.Prefix) {
 	lan := &subnet{prefix: prefix, isRoute: true, source: &agentlessv1.Source{Kind: subnetKind, Target: prefix.String(), Site: site.Name}}
 	if !prefix.Addr().Is4() {
-		lan.unsweepableErr = fault.New(fault.Invalid, "the route %s is IPv6, which is not swept", prefix).Try("warren sources add, for each of its devices")
+		lan.unsweepableErr = fault.New(fault.Invalid, "the route %s is IPv6, which is not swept", prefix).Try("warren sources add, for each of its devices").
+			Says(fault.RouteNotSwept, prefix.String())
 	} else if minBits := 32 - source.MaxSweepBits; prefix.Bits() < minBits {
 		lan.unsweepableErr = fault.New(fault.Invalid, "the route %s is wider than the /%d that can be swept", prefix, minBits).
-			Try("warren sources add subnet NAME %s --site %s, for each part that is in use", netip.PrefixFrom(prefix.Addr(), 24), site.Label)
+			Try("warren sources add subnet NAME %s --site %s, for each part that is in use", netip.PrefixFrom(prefix.Addr(), 24), site.Label).
+			Says(fault.RouteNotSwept, prefix.String())
 	}
 
 	for _, other := range s.subnets {
@@ -171,7 +173,7 @@ func (s *survey) errIfNoneUsable() error {
 		return err
 	}
 	return fault.New(fault.Invalid, "there is no signed route or subnet to sweep").
-		Try("warren gateway routes add SUBNET, or warren sources add subnet NAME SUBNET --poller NODE")
+		Try("warren gateway routes add SUBNET, or warren sources add subnet NAME SUBNET --poller NODE").Says(fault.NothingToSweep)
 }
 
 // sweepNow makes a poller sweep a subnet, and stores the outcome in lan. If community is empty, the
@@ -186,7 +188,8 @@ func (s *survey) sweepNow(ctx context.Context, lan *subnet, community []byte) {
 
 	// A sweep with the state unknown still counts if it has found some hosts.
 	if poll := res.GetPoll(); lan.sweepErr == nil && poll.GetState() == agentlessv1.PollState_POLL_STATE_UNKNOWN && len(poll.GetHosts()) == 0 {
-		lan.sweepErr = fault.New(fault.Unavailable, "%s cannot sweep %s: %s", res.GetPoller(), lan.prefix, poll.GetReason())
+		lan.sweepErr = fault.New(fault.Unavailable, "%s cannot sweep %s: %s", res.GetPoller(), lan.prefix, poll.GetReason()).
+			Says(fault.PollerFailed, res.GetPoller(), poll.GetReason())
 	}
 	if lan.sweepErr != nil {
 		return

@@ -58,7 +58,8 @@ func (s onceService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceRequ
 			return nil, e.problem
 		}
 	case e == nil || !signed.MayOperate(trustAndPolicy.Policy, trustAndPolicy.Log, author, e.Source.Source, time.Now()):
-		return nil, fault.New(fault.NotFound, "%s polls no source %.63q that %s may read", s.machine.Name(), request.GetName(), author.Name).Try("warren sources")
+		return nil, fault.New(fault.NotFound, "%s polls no source %.63q that %s may read", s.machine.Name(), request.GetName(), author.Name).Try("warren sources").
+			Says(fault.NotPolledFor, s.machine.Name())
 	case e.problem != nil:
 		return s.unknownPoll(e, e.problem), nil
 	}
@@ -111,7 +112,8 @@ func (p *Poller) authorisedSource(author ed25519.PublicKey, device string) (*ent
 	case e == nil || !isPollerOf(e.Source.Source, p.machine.ID, current.Log):
 		return nil, fault.New(fault.Denied, "%s is not a poller of this device", p.machine.Name()).Try("warren sources")
 	case !known || !signed.MayAct(current.Policy, current.Log, t, e.Source.Source, time.Now()):
-		return nil, fault.New(fault.Denied, "the policy does not let %q run jobs on %s", t.Name, e.GetName()).Try("ask an admin for a grant of run on it")
+		return nil, fault.New(fault.Denied, "the policy does not let %q run jobs on %s", t.Name, e.GetName()).Try("ask an admin for a grant of run on it").
+			Says(fault.NotGranted)
 	}
 	return e, nil
 }

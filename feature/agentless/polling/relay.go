@@ -16,7 +16,7 @@ import (
 )
 
 func errCannotPoll(pollerName, reason string) error {
-	return fault.New(fault.Unavailable, "%s cannot poll: %s", pollerName, reason).Try("another poller, with --poller")
+	return fault.New(fault.Unavailable, "%s cannot poll: %s", pollerName, reason).Try("another poller, with --poller").Says(fault.PollerFailed, pollerName, reason)
 }
 
 // relayService runs on a controller, and forwards a technician's request for a single poll to the

@@ -277,7 +277,7 @@ func withProgram[T any](ctx context.Context, r *runner, use func(programClient) 
 	})
 	defer r.updateState(func(s *runnerState) { s.activeCalls-- })
 	if calls > maxConcurrentCalls {
-		return nil, fault.New(fault.Unavailable, "the poller is busy with %d other requests", maxConcurrentCalls).Try("again in a moment")
+		return nil, fault.New(fault.Unavailable, "the poller is busy with %d other requests", maxConcurrentCalls).Try("again in a moment").Says(fault.TooManyRequests)
 	}
 
 	s, err := r.awaitState(ctx, func(s runnerState) bool { return s.acceptedWork != nil || s.lastErr != nil })

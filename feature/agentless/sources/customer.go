@@ -48,7 +48,7 @@ func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, previous 
 		}
 		if !records.PollerFitsCustomer(d.Customer, draft) {
 			return fault.New(fault.Conflict, "%s belongs to the customer %s, so it can poll only that customer's sources", d.Name, identity.CustomerCode(d.Customer)).
-				Try("--poller with a machine of the source's customer, or one of your own")
+				Try("--poller with a machine of the source's customer, or one of your own").Says(fault.BadPoller, d.Name)
 		}
 	}
 	return nil

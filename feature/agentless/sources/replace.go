@@ -41,7 +41,8 @@ func (s *Sources) resolveReplace(ctx context.Context, req *agentlessv1.SaveReque
 	}
 	oldCustomer := old.Signed.Source.GetCustomer()
 	if !identity.SameCustomer(asNew.GetCustomer(), oldCustomer) {
-		return nil, nil, fault.New(fault.Conflict, "there is a source %q already, which is another customer's", asNew.GetName()).Try("another name, or its --customer")
+		return nil, nil, fault.New(fault.Conflict, "there is a source %q already, which is another customer's", asNew.GetName()).Try("another name, or its --customer").
+			Says(fault.NameInUse, asNew.GetName())
 	}
 
 	req = proto.CloneOf(req)

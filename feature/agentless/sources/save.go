@@ -5,9 +5,11 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"maps"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -86,9 +88,11 @@ func checkName(req *agentlessv1.SaveRequest, log *trust.Log) error {
 	switch usedBy := records.Names(log)[name]; {
 	// In a selector, "true" and "false" are search expressions, so they cannot be names.
 	case !identity.ValidName(name) || name == "true" || name == "false":
-		return fault.New(fault.Invalid, "a source cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as core-switch", identity.MaxName)
+		return fault.New(fault.Invalid, "a source cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as core-switch", identity.MaxName).
+			Says(fault.BadName, name)
 	case usedBy != "" && req.GetRevision() == 0:
-		return fault.New(fault.Conflict, "%q is the name of %s", name, usedBy).Try("another name, such as %s-%s", name, req.GetSource().GetKind())
+		return fault.New(fault.Conflict, "%q is the name of %s", name, usedBy).Try("another name, such as %s-%s", name, req.GetSource().GetKind()).
+			Says(fault.NameInUse, name)
 	}
 	return nil
 }
@@ -129,7 +133,7 @@ func (s *Sources) buildSource(ctx context.Context, req *agentlessv1.SaveRequest)
 	}
 	maps.DeleteFunc(built.Options, func(_, value string) bool { return value == "" })
 
-	if err := source.Check(kind, built); err != nil {
+	if err := checkAgainstKind(kind, built); err != nil {
 		return nil, err
 	}
 	if err := checkLabels(built); err != nil {
@@ -154,17 +158,31 @@ func (s *Sources) buildSource(ctx context.Context, req *agentlessv1.SaveRequest)
 	return built, sealSecret(built, kind, id, req.GetSecret(), log)
 }
 
+// checkAgainstKind is source.Check with a code that tells the console which field is wrong.
+func checkAgainstKind(kind *agentlessv1.Kind, s *agentlessv1.Source) error {
+	err := source.Check(kind, s)
+	switch wrong, ok := errors.AsType[source.FieldError](err); {
+	case !ok:
+		return err
+	case wrong.Option == "":
+		return fault.Of(err).Says(fault.BadTarget, kind.GetExample())
+	default:
+		return fault.Of(err).Says(fault.BadOption, wrong.Option)
+	}
+}
+
 // checkLabels checks the site, the customer and the tags of a source.
 func checkLabels(s *agentlessv1.Source) error {
 	if !identity.ValidText(s.GetSite(), trust.MaxText) || !identity.ValidText(s.GetCustomer(), trust.MaxText) {
-		return fault.New(fault.Invalid, "a site or customer has to be printable text of at most %d bytes", trust.MaxText).Try("a shorter one")
+		return fault.New(fault.Invalid, "a site or customer has to be printable text of at most %d bytes", trust.MaxText).Try("a shorter one").
+			Says(fault.TextTooLong, strconv.Itoa(trust.MaxText))
 	}
 	if len(s.GetTags()) > trust.MaxTags {
-		return fault.New(fault.Invalid, "a source can have at most %d tags", trust.MaxTags).Try("fewer")
+		return fault.New(fault.Invalid, "a source can have at most %d tags", trust.MaxTags).Try("fewer").Says(fault.TooMany, strconv.Itoa(trust.MaxTags))
 	}
 	for _, tag := range s.GetTags() {
 		if !identity.ValidName(tag) {
-			return fault.New(fault.Invalid, "%.70q cannot be a tag", tag).Try("a-z, 0-9 and -, without tag: in front")
+			return fault.New(fault.Invalid, "%.70q cannot be a tag", tag).Try("a-z, 0-9 and -, without tag: in front").Says(fault.BadTag, tag)
 		}
 	}
 	return nil
@@ -182,15 +200,17 @@ func assignPollers(s *agentlessv1.Source, pollerNames []string, isNew bool, log 
 			return err
 		case d.Gone() && !isNew && nameOrID == d.ID.String(): // a former poller is dropped without an error
 		case d.Unconfirmed:
-			return fault.New(fault.Invalid, "%s cannot be a poller while it is unconfirmed", d.Name).Try("warren approve %s", d.Name)
+			return fault.New(fault.Invalid, "%s cannot be a poller while it is unconfirmed", d.Name).Try("warren approve %s", d.Name).Says(fault.BadPoller, d.Name)
 		case !records.CanPoll(d):
-			return fault.New(fault.Invalid, "%s cannot be a poller: it is a private machine, a WireGuard client or revoked", d.Name).Try("a managed Linux member")
+			return fault.New(fault.Invalid, "%s cannot be a poller: it is a private machine, a WireGuard client or revoked", d.Name).Try("a managed Linux member").
+				Says(fault.BadPoller, d.Name)
 		case !slices.Contains(s.GetPollers(), d.ID.String()):
 			s.Pollers = append(s.Pollers, d.ID.String())
 		}
 	}
 	if len(s.GetPollers()) > source.MaxPollers {
-		return fault.New(fault.Invalid, "a source can have at most %d pollers", source.MaxPollers).Try("two, of which one polls at a time")
+		return fault.New(fault.Invalid, "a source can have at most %d pollers", source.MaxPollers).Try("two, of which one polls at a time").
+			Says(fault.TooMany, strconv.Itoa(source.MaxPollers))
 	}
 
 	if len(pollerNames) == 0 && s.GetSite() == "" {
@@ -210,9 +230,9 @@ func assignPollers(s *agentlessv1.Source, pollerNames []string, isNew bool, log 
 	case len(records.Pollers(s, log)) > 0:
 		return nil
 	case s.GetSite() == "" || len(pollerNames) > 0:
-		return fault.New(fault.Invalid, "the source has no poller").Try("--site S, whose gateways then poll, or --poller NODE")
+		return fault.New(fault.Invalid, "the source has no poller").Try("--site S, whose gateways then poll, or --poller NODE").Says(fault.NoPoller)
 	}
-	return fault.New(fault.Invalid, "the site %q has no gateway that could poll", s.GetSite()).Try("--poller NODE, or warren gateway --help")
+	return fault.New(fault.Invalid, "the site %q has no gateway that could poll", s.GetSite()).Try("--poller NODE, or warren gateway --help").Says(fault.NoPoller)
 }
 
 // defaultSite returns the label of the only site with a route to host, or else of the only site
@@ -253,13 +273,15 @@ func hostOf(s *agentlessv1.Source) string {
 func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, id, secret []byte, log *trust.Log) (err error) {
 	switch {
 	case len(secret) == 0 && kind.GetNeedsSecret():
-		return fault.New(fault.Invalid, "a %s source needs a secret: %s", kind.GetName(), kind.GetSecret()).Because(client.SecretNeeded).Try("--secret-file FILE")
+		return fault.New(fault.Invalid, "a %s source needs a secret: %s", kind.GetName(), kind.GetSecret()).Because(client.SecretNeeded).Try("--secret-file FILE").
+			Says(fault.SecretMissing)
 	case len(secret) == 0:
 		return nil
 	case kind.GetSecret() == "":
 		return fault.New(fault.Invalid, "a %s source takes no secret", kind.GetName()).Try("again without one")
 	case len(secret) > source.MaxSecret:
-		return fault.New(fault.Invalid, "a secret can have at most %d bytes", source.MaxSecret).Try("a file that holds only %s", kind.GetSecret())
+		return fault.New(fault.Invalid, "a secret can have at most %d bytes", source.MaxSecret).Try("a file that holds only %s", kind.GetSecret()).
+			Says(fault.TextTooLong, strconv.Itoa(source.MaxSecret))
 	}
 
 	s.Secret = &agentlessv1.Secret{Id: id, Sealed: map[string][]byte{}}
@@ -277,10 +299,12 @@ func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, id, secret []byte
 func keepSecret(s, previous *agentlessv1.Source, log *trust.Log) error {
 	s.Secret = &agentlessv1.Secret{Id: previous.GetSecret().GetId(), Sealed: map[string][]byte{}}
 	if s.GetDelegated() != previous.GetDelegated() {
-		return fault.New(fault.Invalid, "a manager gave the secret, and it is bound to their customer's own pollers").Because(client.SecretNeeded).Try("again with --secret-file FILE")
+		return fault.New(fault.Invalid, "a manager gave the secret, and it is bound to their customer's own pollers").Because(client.SecretNeeded).Try("again with --secret-file FILE").
+			Says(fault.SecretBound)
 	}
 	if source.Binding(s) != source.Binding(previous) {
-		return fault.New(fault.Invalid, "the secret is bound to the target, the user and the certificate, and one of them changes").Because(client.SecretNeeded).Try("again with --secret-file FILE")
+		return fault.New(fault.Invalid, "the secret is bound to the target, the user and the certificate, and one of them changes").Because(client.SecretNeeded).Try("again with --secret-file FILE").
+			Says(fault.SecretBound)
 	}
 
 	formerPollers := records.Pollers(previous, log)
@@ -297,7 +321,8 @@ func keepSecret(s, previous *agentlessv1.Source, log *trust.Log) error {
 	}
 
 	if !holderStays {
-		return fault.New(fault.Invalid, "none of the pollers that hold the secret stays").Because(client.SecretNeeded).Try("again with --secret-file FILE")
+		return fault.New(fault.Invalid, "none of the pollers that hold the secret stays").Because(client.SecretNeeded).Try("again with --secret-file FILE").
+			Says(fault.SecretBound)
 	}
 	return nil
 }

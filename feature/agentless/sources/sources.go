@@ -81,7 +81,8 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 			err = document.ErrInvalid
 		}
 		if err != nil {
-			return nil, fault.New(fault.Conflict, "a controller sent a source that this machine cannot verify: %w", err).Try("again in a moment, then warren audit verify")
+			return nil, fault.New(fault.Conflict, "a controller sent a source that this machine cannot verify: %w", err).Try("again in a moment, then warren audit verify").
+				Says(fault.ControllerWrong)
 		}
 
 		v := source.Version
@@ -102,7 +103,7 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 		out = append(out, Listed{status, source})
 	}
 	if name != "" && len(out) == 0 {
-		return nil, fault.New(fault.NotFound, "there is no source %.70q that you may see", name).Try("warren sources")
+		return nil, fault.New(fault.NotFound, "there is no source %.70q that you may see", name).Try("warren sources").Says(fault.NoSuchName, name)
 	}
 	return out, nil
 }

@@ -89,7 +89,8 @@ func (s *Sources) askPollersInTurn(ctx context.Context, source *agentlessv1.Sour
 	case firstUnknown != nil:
 		return firstUnknown, nil
 	case firstErr == nil:
-		return nil, fault.New(fault.Unavailable, "the source %s has no poller left", source.GetName()).Try("warren sources set %s --poller NODE", source.GetName())
+		return nil, fault.New(fault.Unavailable, "the source %s has no poller left", source.GetName()).Try("warren sources set %s --poller NODE", source.GetName()).
+			Says(fault.NoPoller)
 	}
 	return nil, firstErr
 }

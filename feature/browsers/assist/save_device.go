@@ -22,7 +22,8 @@ func (rs *Rooms) SaveDevice(ctx context.Context, request *browserv1.SaveDeviceRe
 	}
 	device := snapshot.GetDevice()
 	if device == nil {
-		return nil, fault.New(fault.Conflict, "the guest has not sent the details of their device").Try(`ask them to open "About this device" on their page`)
+		return nil, fault.New(fault.Conflict, "the guest has not sent the details of their device").Try(`ask them to open "About this device" on their page`).
+			Says(fault.NoGuestDetails)
 	}
 
 	target := &registerv1.RowName{Table: "components", Row: request.GetRow(), Customer: request.GetCustomer()}
@@ -51,7 +52,7 @@ func (rs *Rooms) SaveDevice(ctx context.Context, request *browserv1.SaveDeviceRe
 	case err != nil:
 		return nil, err
 	case len(saved.GetConflicts()) > 0:
-		return nil, fault.New(fault.Conflict, "somebody else has just changed that row").Try("again")
+		return nil, fault.New(fault.Conflict, "somebody else has just changed that row").Try("again").Says(fault.ChangedSinceShown)
 	}
 
 	rs.mu.Lock()
@@ -66,7 +67,8 @@ func (rs *Rooms) SaveDevice(ctx context.Context, request *browserv1.SaveDeviceRe
 func (rs *Rooms) checkTargetRow(ctx context.Context, target *registerv1.RowName, savedRowID string) error {
 	if savedRowID != "" {
 		if _, err := rs.cfg.Register.Get(ctx, &registerv1.GetRowRequest{Name: &registerv1.RowName{Row: savedRowID}}); err == nil {
-			return fault.New(fault.Conflict, "that device is in the register already").Try("warren register set components %s FIELD=VALUE, or remove that row first", savedRowID)
+			return fault.New(fault.Conflict, "that device is in the register already").Try("warren register set components %s FIELD=VALUE, or remove that row first", savedRowID).
+				Says(fault.DoneAlready)
 		}
 	}
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -46,7 +47,8 @@ func (rs *Rooms) Create(ctx context.Context, request *browserv1.CreateRoomReques
 		return nil, fault.New(fault.Invalid, "a link can wait for at most 24 hours, or 15 minutes if a phone makes it").Try("--for 15m")
 	}
 	if !identity.ValidText(request.GetReason(), maxReason) {
-		return nil, fault.New(fault.Invalid, "the reason has to be one line of at most %d bytes", maxReason).Try("a shorter one")
+		return nil, fault.New(fault.Invalid, "the reason has to be one line of at most %d bytes", maxReason).Try("a shorter one").
+			Says(fault.ReasonTooLong, strconv.Itoa(maxReason))
 	}
 
 	address, err := rs.cfg.Address()
@@ -86,7 +88,8 @@ func (rs *Rooms) addRoom(r *room) error {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if len(rs.liveRooms()) >= maxRooms {
-		return fault.New(fault.Conflict, "you have %d links and guests, which is the limit", maxRooms).Try("warren sessions, and end one")
+		return fault.New(fault.Conflict, "you have %d links and guests, which is the limit", maxRooms).Try("warren sessions, and end one").
+			Says(fault.TooManyOpen, strconv.Itoa(maxRooms))
 	}
 	rs.all = append(rs.all, r)
 	return nil
@@ -128,7 +131,7 @@ func (rs *Rooms) findRoom(ctx context.Context, idPrefix string) (*room, *browser
 	matches := slices.DeleteFunc(rs.visibleRooms(ctx), func(r *room) bool { return !strings.HasPrefix(r.id.String(), strings.ToLower(idPrefix)) })
 	switch {
 	case idPrefix == "" || len(matches) == 0:
-		return nil, nil, fault.New(fault.NotFound, "there is no session of quick support with that ID").Try("warren assist list")
+		return nil, nil, fault.New(fault.NotFound, "there is no session of quick support with that ID").Try("warren assist list").Says(fault.Gone)
 	case len(matches) > 1:
 		return nil, nil, fault.New(fault.Invalid, "%d sessions begin with %q", len(matches), idPrefix).Try("more of the ID")
 	}
@@ -156,7 +159,7 @@ func (rs *Rooms) Invite(ctx context.Context, request *browserv1.InviteGuestReque
 		return nil, err
 	}
 	if snapshot.GetState() != "open" {
-		return nil, fault.New(fault.Conflict, "no guest is in that session").Try("warren invite --owner-device, and send its link")
+		return nil, fault.New(fault.Conflict, "no guest is in that session").Try("warren invite --owner-device, and send its link").Says(fault.Gone)
 	}
 
 	invite, err := rs.cfg.Invites.Create(ctx, &warrenv1.CreateInviteRequest{

@@ -53,8 +53,10 @@ func (r *Router) HoldRoomAt(ctx context.Context, ingress trust.Device, request *
 	service, closeClient := r.ingressClient(ingress)
 	defer closeClient()
 	answer, err := service.HoldRoom(ctx, request)
-	if err != nil && ctx.Err() != nil {
-		return nil, fault.New(fault.Unavailable, "the ingress %s does not answer", ingress.Name).Try("warren ping %s", ingress.Name)
+	// The ingress's own refusals have a hint.
+	if err != nil && (ctx.Err() != nil || fault.KindOf(err) == fault.Unavailable && fault.Of(err).Hint == "") {
+		return nil, fault.New(fault.Unavailable, "the ingress %s does not answer", ingress.Name).Try("warren ping %s", ingress.Name).
+			Says(fault.IngressSilent, ingress.Name)
 	}
 	return answer, err
 }

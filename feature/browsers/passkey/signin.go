@@ -123,9 +123,8 @@ func (s signInService) Register(_ context.Context, credential *browserv1.Credent
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	cannotPair := err != nil || !s.pairing.isPending()
-	if cannotPair || s.pairing.origin != address.Origin || !hmac.Equal(token, []byte(s.pairing.token)) {
-		return nil, fault.New(fault.Denied, "this link was already used, or has expired").Try("warren console pair NAME, for a new one")
+	if err != nil || s.pairing.origin != address.Origin || !s.pairing.accepts(token) {
+		return nil, usedLinkError()
 	}
 	if parsePublicKey(credential.GetPublicKey()) == nil {
 		return nil, fault.New(fault.Invalid, "this passkey is neither for ES256 nor for RS256").Try("another browser or password manager")
@@ -145,10 +144,21 @@ func (s signInService) Register(_ context.Context, credential *browserv1.Credent
 	return key.newBearer(), nil
 }
 
-// Challenge returns a new challenge for SignIn.
-func (s signInService) Challenge(context.Context, *browserv1.ChallengeRequest) (*browserv1.ChallengeResponse, error) {
+func (p pairing) accepts(token []byte) bool {
+	return p.isPending() && hmac.Equal(token, []byte(p.token))
+}
+
+func usedLinkError() error {
+	return fault.New(fault.Denied, "this link was already used, or has expired").Try("warren console pair NAME, for a new one").Says(fault.LinkUsed)
+}
+
+// Challenge returns a new challenge for SignIn, and checks the token of a pairing link if there is one.
+func (s signInService) Challenge(_ context.Context, req *browserv1.ChallengeRequest) (*browserv1.ChallengeResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if token := req.GetPairingToken(); token != "" && !s.pairing.accepts([]byte(token)) {
+		return nil, usedLinkError()
+	}
 	return &browserv1.ChallengeResponse{Challenge: []byte(signToken(s.challengeKey, time.Now().Add(challengeLifetime)))}, nil
 }
 

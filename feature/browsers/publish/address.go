@@ -26,10 +26,11 @@ func (p *Publisher) Address() (Address, error) {
 		return Address{}, err
 	}
 	if s.Name == "" || !s.technicianHasAccess() {
-		return Address{}, fault.New(fault.Conflict, "this machine has no public name, so no other browser can reach it").Try("warren console publish --via INGRESS")
+		return Address{}, fault.New(fault.Conflict, "this machine has no public name, so no other browser can reach it").Try("warren console publish --via INGRESS").
+			Says(fault.NotPublished)
 	}
 	if certificate := s.certificate.Load(); certificate == nil || time.Now().After(certificate.Leaf.NotAfter) {
-		return Address{}, fault.New(fault.Unavailable, "%s has no valid certificate", s.Name).Try("warren doctor")
+		return Address{}, fault.New(fault.Unavailable, "%s has no valid certificate", s.Name).Try("warren doctor").Says(fault.NotPublished)
 	}
 
 	ingress, err := s.ingressDevice()
@@ -39,7 +40,7 @@ func (p *Publisher) Address() (Address, error) {
 func (s *site) ingressDevice() (trust.Device, error) {
 	device, ok := s.machine.Shown().Device(s.Ingress)
 	if !ok || device.Gone() {
-		return device, fault.New(fault.NotFound, "the ingress is no longer in the mesh").Try(republishHint)
+		return device, fault.New(fault.NotFound, "the ingress is no longer in the mesh").Try(republishHint).Says(fault.NotPublished)
 	}
 	return device, nil
 }

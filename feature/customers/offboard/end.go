@@ -130,7 +130,8 @@ func (c *customer) markFinished(ctx context.Context) (*customerv1.Offboarding, e
 		return nil, err
 	}
 	if len(remaining.items) > 0 {
-		return nil, fault.New(fault.Conflict, "%s %q has not ended yet", remaining.items[0].GetKind(), remaining.items[0].GetName()).Try("warren customers offboard %s", c.code)
+		return nil, fault.New(fault.Conflict, "%s %q has not ended yet", remaining.items[0].GetKind(), remaining.items[0].GetName()).Try("warren customers offboard %s", c.code).
+			Says(fault.OffboardingUnfinished, remaining.items[0].GetName())
 	}
 
 	if c.profile.GetOffboarded() == 0 {

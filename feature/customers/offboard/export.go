@@ -48,7 +48,7 @@ func (s service) Export(ctx context.Context, req *customerv1.OffboardRequest) (*
 	if c.isBeingOffboarded() {
 		began := time.UnixMilli(c.profile.GetOffboarding())
 		return nil, fault.New(fault.Conflict, "the offboarding of %s began on %s, and its export was made then", c.code, began.Format(time.DateOnly)).
-			Try("warren report summary customer:%s, which still works", c.code)
+			Try("warren report summary customer:%s, which still works", c.code).Says(fault.DoneAlready)
 	}
 
 	var archive bytes.Buffer
@@ -119,7 +119,8 @@ func (e *export) addInventories(ctx context.Context) error {
 	}
 
 	if missingReason != "" {
-		return fault.New(fault.Unavailable, "the export would lack inventories: %s", missingReason).Try("again once a controller answers; warren status")
+		return fault.New(fault.Unavailable, "the export would lack inventories: %s", missingReason).Try("again once a controller answers; warren status").
+			Says(fault.NoController)
 	}
 	return host.WriteJSON(e.addFile, "machines.json", records)
 }

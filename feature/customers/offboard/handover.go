@@ -46,9 +46,11 @@ func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) 
 	technician, found := a.findTechnician(req.GetTechnician())
 	switch {
 	case !found:
-		return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", req.GetTechnician()).Try("warren technicians")
+		return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", req.GetTechnician()).Try("warren technicians").
+			Says(fault.NoSuchName, req.GetTechnician())
 	case !technician.Revoked && !req.GetDryRun():
-		return nil, fault.New(fault.Conflict, "%s is still a technician", technician.Name).Try("warren technicians remove %s", technician.Name)
+		return nil, fault.New(fault.Conflict, "%s is still a technician", technician.Name).Try("warren technicians remove %s", technician.Name).
+			Says(fault.StillTechnician, technician.Name)
 	}
 
 	h := &handOver{admin: a, technician: technician}

@@ -63,7 +63,7 @@ func (p *plan) digest() string {
 // digest of that preview, or empty to accept any plan.
 func (p *plan) checkShown(shown string) error {
 	if shown != "" && shown != p.digest() {
-		return fault.New(fault.Conflict, "something has come or gone since the preview, so nothing was ended").Try("again")
+		return fault.New(fault.Conflict, "something has come or gone since the preview, so nothing was ended").Try("again").Says(fault.ChangedSinceShown)
 	}
 	return nil
 }

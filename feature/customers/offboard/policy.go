@@ -16,7 +16,7 @@ func (c *customer) planPolicy(_ context.Context, p *plan) error {
 	now := c.view.Now()
 	text, err := c.policyWithoutCustomer(now)
 	if err != nil {
-		return fault.New(fault.Conflict, "the policy in force cannot be edited: %w", err).Try("warren policy show")
+		return fault.New(fault.Conflict, "the policy in force cannot be edited: %w", err).Try("warren policy show").Says(fault.PolicyMistake, err.Error())
 	}
 	if bytes.Equal(text, now.PolicyText) {
 		return nil
@@ -128,12 +128,12 @@ func (c *customer) policyNames(log *trust.Log) (names []string) {
 func checkPolicy(now view.Now, text []byte) error {
 	parsed, err := policy.Parse(text)
 	if err != nil {
-		return fault.New(fault.Invalid, "%w", err)
+		return fault.New(fault.Invalid, "%w", err).Says(fault.PolicyMistake, err.Error())
 	}
 
 	members, _ := parsed.Members(now.Log, time.Now())
 	if _, err := parsed.Check(members, now.Policy); err != nil {
-		return fault.New(fault.Invalid, "%w", err)
+		return fault.New(fault.Invalid, "%w", err).Says(fault.PolicyMistake, err.Error())
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ func (r *replacement) findSuccessor(ctx context.Context, req *customerv1.Replace
 		}
 	}
 	if r.claim.GetShown() != req.GetClaimShown() {
-		return fault.New(fault.Conflict, "the request of %.70q has changed since it was shown", nameOrID).Try("warren pending")
+		return fault.New(fault.Conflict, "the request of %.70q has changed since it was shown", nameOrID).Try("warren pending").Says(fault.ChangedSinceShown)
 	}
 
 	// A machine that waits for approval is not in the trust log yet, so describe it from its claim.
@@ -128,7 +128,7 @@ func (r *replacement) findSuccessor(ctx context.Context, req *customerv1.Replace
 	// An unconfirmed machine counts only if its claim was found above, since that claim has to be
 	// approved.
 	if !found || r.successor.Gone() || r.successor.Unconfirmed && r.claim == nil {
-		return fault.New(fault.NotFound, "no machine is waiting or has joined under the name or ID %.70q", nameOrID).Try("warren pending")
+		return fault.New(fault.NotFound, "no machine is waiting or has joined under the name or ID %.70q", nameOrID).Try("warren pending").Says(fault.NotWaiting)
 	}
 	return nil
 }
@@ -175,7 +175,8 @@ func (r *replacement) checkReplaceable() error {
 		isUnmanaged := d.Client != nil || d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
 		if !isDeviceOrGateway || hasTechnician || isTemporary || isUnmanaged {
 			return fault.New(fault.Invalid, "--replaces is for managed devices and gateways that were let in without an end, and %s is none", d.Name).
-				Try("warren revoke, and warren approve without --replaces; a technician replaces another only while waiting for approval")
+				Try("warren revoke, and warren approve without --replaces; a technician replaces another only while waiting for approval").
+				Says(fault.CannotReplace, d.Name)
 		}
 	}
 
@@ -183,14 +184,18 @@ func (r *replacement) checkReplaceable() error {
 	switch {
 	case identity.CustomerCode(old.Customer) != identity.CustomerCode(successor.Customer):
 		return fault.New(fault.Denied, "a machine cannot replace one of another customer: the old one belongs to %s, and the new one to %s",
-			cmp.Or(old.Customer, "no customer"), cmp.Or(successor.Customer, "no customer")).Try("an invite with the customer of %s", old.Name)
+			cmp.Or(old.Customer, "no customer"), cmp.Or(successor.Customer, "no customer")).Try("an invite with the customer of %s", old.Name).
+			Says(fault.CannotReplace, old.Name)
 	case old.IsGateway() != successor.IsGateway(), old.IsGateway() && trust.SiteLabel(old.Site) != trust.SiteLabel(successor.Site):
-		return fault.New(fault.Invalid, "a gateway replaces only a gateway of its own site, and a device only a device").Try("an invite with the role and site of %s", old.Name)
+		return fault.New(fault.Invalid, "a gateway replaces only a gateway of its own site, and a device only a device").Try("an invite with the role and site of %s", old.Name).
+			Says(fault.CannotReplace, old.Name)
 	// Sequence is the position in the trust log at which a machine joined.
 	case successor.Sequence < old.Sequence:
-		return fault.New(fault.Invalid, "%s has joined before %s, so it cannot replace it", successor.Name, old.Name).Try("warren approve NEW --replaces OLD")
+		return fault.New(fault.Invalid, "%s has joined before %s, so it cannot replace it", successor.Name, old.Name).Try("warren approve NEW --replaces OLD").
+			Says(fault.CannotReplace, old.Name)
 	case isNameTaken && !holder.Revoked && holder.ID != old.ID && holder.ID != successor.ID:
-		return fault.New(fault.Conflict, "another member is called %s by now", old.Name).Try("--replaces %s, or rename that member first", holder.ID.Short())
+		return fault.New(fault.Conflict, "another member is called %s by now", old.Name).Try("--replaces %s, or rename that member first", holder.ID.Short()).
+			Says(fault.NameInUse, old.Name)
 	}
 	return nil
 }

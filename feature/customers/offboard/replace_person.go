@@ -62,11 +62,13 @@ func (r *replacement) findOldPerson(nameOrID string) (trust.Technician, error) {
 
 	switch {
 	case !found:
-		return old, fault.New(fault.NotFound, "%s joins with a technician, and %.70q is neither a technician nor the machine of one", r.claim.GetName(), nameOrID).Try("warren technicians")
+		return old, fault.New(fault.NotFound, "%s joins with a technician, and %.70q is neither a technician nor the machine of one", r.claim.GetName(), nameOrID).Try("warren technicians").
+			Says(fault.NoSuchName, nameOrID)
 	case log.NameOrID(old) != old.Name:
-		return old, fault.New(fault.Conflict, "the name %s has been handed over already", old.Name).Try("--replaces %s, to replace whoever has it now", old.Name)
+		return old, fault.New(fault.Conflict, "the name %s has been handed over already", old.Name).Try("--replaces %s, to replace whoever has it now", old.Name).
+			Says(fault.DoneAlready)
 	case old.Node == r.caller.Self && !old.Revoked:
-		return old, fault.New(fault.Invalid, "you cannot approve your own replacement").Try("again on another admin's machine")
+		return old, fault.New(fault.Invalid, "you cannot approve your own replacement").Try("again on another admin's machine").Says(fault.OwnRequest)
 	}
 
 	if err := old.CheckSuccessor(r.claim.GetServiceAccount()); err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -41,7 +42,8 @@ func (s service) Revoke(ctx context.Context, req *customerv1.RevokeGroupRequest)
 		return nil, err
 	}
 	if !identity.ValidText(req.GetReason(), trust.MaxReason) {
-		return nil, fault.New(fault.Invalid, "the reason must be one line of at most %d bytes", trust.MaxReason).Try("a shorter one")
+		return nil, fault.New(fault.Invalid, "the reason must be one line of at most %d bytes", trust.MaxReason).Try("a shorter one").
+			Says(fault.ReasonTooLong, strconv.Itoa(trust.MaxReason))
 	}
 
 	p := &plan{}
@@ -96,7 +98,7 @@ func (a *admin) membersOfGroup(selector string) (members []trust.Device, _ error
 	}
 
 	if len(members) == 0 {
-		return nil, fault.New(fault.NotFound, "no machine matches %.80q", selector).Try("warren devices")
+		return nil, fault.New(fault.NotFound, "no machine matches %.80q", selector).Try("warren devices").Says(fault.NoMatch)
 	}
 	return members, nil
 }
@@ -112,7 +114,7 @@ func (a *admin) admittedBy(inviteID string, unconfirmedOnly bool) (members []tru
 		}
 	}
 	if len(members) == 0 {
-		return nil, fault.New(fault.NotFound, "no such machine of the invite %.40q is in the mesh", inviteID).Try("warren invites")
+		return nil, fault.New(fault.NotFound, "no such machine of the invite %.40q is in the mesh", inviteID).Try("warren invites").Says(fault.NoMatch)
 	}
 	return members, nil
 }

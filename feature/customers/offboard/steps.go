@@ -280,7 +280,8 @@ func (c *customer) planMachines(_ context.Context, p *plan) error {
 	p.actions = append(p.actions, func(ctx context.Context) error {
 		recorded, err := c.revokeAll(ctx, targets, "the customer was offboarded")
 		if err == nil && !recorded {
-			return fault.New(fault.Unavailable, "no controller has recorded the revocations yet").Try("warren customers offboard %s once one answers", c.code)
+			return fault.New(fault.Unavailable, "no controller has recorded the revocations yet").Try("warren customers offboard %s once one answers", c.code).
+				Says(fault.InDoubt)
 		}
 		return err
 	})

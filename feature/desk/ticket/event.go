@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/mail"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -134,15 +135,17 @@ func checkWellFormed(e *deskv1.TicketEvent) error {
 
 	switch kind := e.GetKind(); {
 	case IsOpening(kind) && e.GetTitle() == "":
-		return fault.New(fault.Invalid, "a ticket needs a title").Try("a few words on what is wrong")
+		return fault.New(fault.Invalid, "a ticket needs a title").Try("a few words on what is wrong").Says(fault.TextMissing)
 	case len(e.GetTitle()) > MaxTitle:
-		return fault.New(fault.Invalid, "the title has %d bytes, but may have at most %d", len(e.GetTitle()), MaxTitle).Try("a shorter title, with the rest in the text")
+		return fault.New(fault.Invalid, "the title has %d bytes, but may have at most %d", len(e.GetTitle()), MaxTitle).Try("a shorter title, with the rest in the text").
+			Says(fault.TextTooLong, strconv.Itoa(MaxTitle))
 	case len(e.GetText()) > MaxText:
-		return fault.New(fault.Invalid, "the text has %d bytes, but may have at most %d", len(e.GetText()), MaxText).Try("a shorter text")
+		return fault.New(fault.Invalid, "the text has %d bytes, but may have at most %d", len(e.GetText()), MaxText).Try("a shorter text").
+			Says(fault.TextTooLong, strconv.Itoa(MaxText))
 	case e.GetText() == "" && (kind == Reply || kind == Note || kind == Answer):
-		return fault.New(fault.Invalid, "the text is empty").Try("again with a text")
+		return fault.New(fault.Invalid, "the text is empty").Try("again with a text").Says(fault.TextMissing)
 	case e.GetMail() != "" && !isBareAddress(e.GetMail()):
-		return fault.New(fault.Invalid, "%.80q is not a mail address", e.GetMail()).Try("one like ann@example.com")
+		return fault.New(fault.Invalid, "%.80q is not a mail address", e.GetMail()).Try("one like ann@example.com").Says(fault.BadMailAddress, e.GetMail())
 	// The remaining faults share one message. Id and Severity must be empty, because they are never
 	// signed.
 	case !ValidID(e.GetTicket()), e.GetId() != "", e.GetSeverity() != "", strings.ContainsFunc(e.GetText(), isUnsafeRune),
@@ -179,7 +182,7 @@ func (r Record) Signer() ed25519.PublicKey { return r.GetEvent().GetSignatures()
 func Decode(m *deskv1.TicketRecord) (Record, error) {
 	r := Record{m, &deskv1.TicketEvent{}, identity.HashOf(m.GetEvent())}
 	if identity.Decode(m.GetEvent(), identity.TypeTicketEvent, r.Body) != nil || len(m.GetEvent().GetSignatures()) != 1 {
-		return r, fault.New(fault.Invalid, "this is no event of a ticket that this version of warren can read").Try("upgrade this machine")
+		return r, fault.New(fault.Invalid, "this is no event of a ticket that this version of warren can read").Try("upgrade this machine").Says(fault.ThisOutdated)
 	}
 	return r, nil
 }

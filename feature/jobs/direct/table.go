@@ -89,7 +89,7 @@ func (t *Table) addJob(j *Job) (replaced *Job, _ error) {
 	for _, other := range t.jobs {
 		// A job can be replaced only once it is over, and only by a later version.
 		if other.ID == j.ID && (!other.Over() || other.Manifest.GetVersion() >= j.Manifest.GetVersion()) {
-			return nil, fault.New(fault.Conflict, "job %s is still running", j.ID.Short()).Try("warren job show %s", j.ID.Short())
+			return nil, fault.New(fault.Conflict, "job %s is still running", j.ID.Short()).Try("warren job show %s", j.ID.Short()).Says(fault.JobRunning)
 		}
 		if other.ID == j.ID {
 			replaced = other
@@ -100,7 +100,8 @@ func (t *Table) addJob(j *Job) (replaced *Job, _ error) {
 	}
 
 	if running >= maxRunning {
-		return nil, fault.New(fault.Unavailable, "%d jobs are running from this machine already", running).Try("again when one has ended; warren job list shows them")
+		return nil, fault.New(fault.Unavailable, "%d jobs are running from this machine already", running).Try("again when one has ended; warren job list shows them").
+			Says(fault.TooManyRequests)
 	}
 	t.jobs = append(slices.DeleteFunc(t.jobs, func(other *Job) bool { return other == replaced }), j)
 	return replaced, nil

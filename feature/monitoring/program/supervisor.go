@@ -181,7 +181,7 @@ func (s *Supervisor) keepUpdated(ctx context.Context, transport http.RoundTrippe
 // current roster.
 func (s *Supervisor) Do(r *http.Request) (*http.Response, error) {
 	unavailable := func(format string, args ...any) error {
-		return fault.New(fault.Unavailable, format, args...).Because(controller.NotReady)
+		return fault.New(fault.Unavailable, format, args...).Because(controller.NotReady).Says(fault.ControllerNotReady)
 	}
 
 	timeout := time.NewTimer(readyTimeout)

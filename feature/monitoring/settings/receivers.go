@@ -106,7 +106,7 @@ func (e *Editor) EditReceivers(ctx context.Context, req *fleetv1.EditReceiversRe
 
 		err := file.Edit(edits...)
 		if errors.Is(err, receivers.ErrNoItem) {
-			return false, fault.New(fault.NotFound, "%w", err).Try("warren alerts notify show")
+			return false, fault.New(fault.NotFound, "%w", err).Try("warren alerts notify show").Says(fault.Gone)
 		} else if err != nil {
 			return false, fault.New(fault.Invalid, "%w", err).Try("receivers or routes")
 		}

@@ -64,7 +64,7 @@ func (e *Editor) schedulesToFollow(ctx context.Context, text []byte, renamed map
 				warnings = append(warnings, fmt.Sprintf("the report schedule %q follows the receiver %q to its new name %q", v.GetName(), name, to[i]))
 			case isRemoved && len(changes.Added) > 0:
 				return nil, nil, fault.New(fault.Conflict, "the report schedule %q goes to the receiver %q, in whose place the file has %q with other addresses", v.GetName(), name, changes.Added[0]).
-					Try("a file that changes the name or the addresses, and then one that changes the rest")
+					Try("a file that changes the name or the addresses, and then one that changes the rest").Says(fault.ScheduleUses, v.GetName(), name)
 			case isRemoved:
 				warnings = append(warnings, fmt.Sprintf("the report schedule %q goes to the receiver %q, and cannot be sent without it", v.GetName(), name))
 			}

@@ -46,7 +46,7 @@ func (e *Editor) draftThresholds(w *documents.Writer, old *fleetv1.DocumentVersi
 	var before fleetv1.Adjustments
 	// A customer's document that cannot be read has no effect, and may be overwritten.
 	if err := proto.Unmarshal(old.GetBody(), &before); err != nil && customer == "" {
-		return fault.New(fault.Conflict, "this machine cannot read the thresholds: %w", err).Try("again after upgrading it")
+		return fault.New(fault.Conflict, "this machine cannot read the thresholds: %w", err).Try("again after upgrading it").Says(fault.ThisOutdated)
 	}
 
 	after := &fleetv1.Adjustments{Adjustments: edit(proto.CloneOf(&before).GetAdjustments())}
@@ -66,7 +66,8 @@ func (e *Editor) draftThresholds(w *documents.Writer, old *fleetv1.DocumentVersi
 		return err
 	}
 	if len(w.Draft.Body) > w.Kind.MaxBody {
-		return fault.New(fault.Invalid, "there is no room for %d adjustments of rules", len(after.GetAdjustments())).Try("one for a site or a customer in place of its machines")
+		return fault.New(fault.Invalid, "there is no room for %d adjustments of rules", len(after.GetAdjustments())).Try("one for a site or a customer in place of its machines").
+			Says(fault.NoRoom)
 	}
 	return nil
 }

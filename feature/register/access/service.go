@@ -94,7 +94,7 @@ func (in *reportInputs) loadAll(ctx context.Context, register *store.Register) e
 	current := register.Host.Machine.View.Now()
 	visible := register.Host.Caller.Visible(ctx)
 	if current.PolicyErr != nil {
-		return fault.New(fault.Unavailable, "this machine cannot read the policy").Try("warren doctor")
+		return fault.New(fault.Unavailable, "this machine cannot read the policy").Try("warren doctor").Says(fault.PolicyUnreadable)
 	}
 
 	in.trustLog = view.ShownTo(current.Log, visible)

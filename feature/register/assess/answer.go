@@ -166,7 +166,8 @@ func parseAnswers(g graph, r *book.Row, req *registerv1.AnswerRequest) (map[stri
 		default:
 			answer, err := field.Parse(text)
 			if err != nil {
-				return nil, fault.New(fault.Invalid, "%.60q cannot answer %s: %w", text, key, err).Try("%s=unknown leaves the question open", key)
+				return nil, fault.New(fault.Invalid, "%.60q cannot answer %s: %w", text, key, err).Try("%s=unknown leaves the question open", key).
+					Says(fault.BadValue, text)
 			}
 			values[key] = answer
 		}
@@ -174,7 +175,8 @@ func parseAnswers(g graph, r *book.Row, req *registerv1.AnswerRequest) (map[stri
 		// With OnlyOpen, the caller means to answer only open questions, so a different existing
 		// answer is a conflict.
 		if current := g.models.effectiveAnswer(r, key); req.GetOnlyOpen() && current != "" && current != values[key] {
-			return nil, fault.New(fault.Conflict, "%s has been answered with %s for %.100q meanwhile", key, current, r.Name()).Try("warren assess questions %s", r.ID)
+			return nil, fault.New(fault.Conflict, "%s has been answered with %s for %.100q meanwhile", key, current, r.Name()).Try("warren assess questions %s", r.ID).
+				Says(fault.ChangedSinceShown)
 		}
 	}
 	return values, nil
@@ -195,7 +197,7 @@ func parseConflictLinks(b *book.Book, r *book.Row, field book.Field, text string
 			return "", err
 		}
 		if other == r {
-			return "", fault.New(fault.Invalid, "%.100q cannot conflict with itself", r.Name()).Try("another component")
+			return "", fault.New(fault.Invalid, "%.100q cannot conflict with itself", r.Name()).Try("another component").Says(fault.LinksToItself, r.Name())
 		}
 		ids = append(ids, other.ID)
 	}

@@ -104,7 +104,7 @@ func (s service) Probe(ctx context.Context, req *registerv1.ProbeComponentReques
 	target, ok := parseTarget(component.Get("address"))
 	if !ok {
 		return nil, fault.New(fault.Invalid, "%.100q has no address to connect to, which is HOST:PORT or a URL", component.Name()).
-			Try("warren register set components %s address=HOST:PORT", component.ID)
+			Try("warren register set components %s address=HOST:PORT", component.ID).Says(fault.NoAddressToTry, component.Name())
 	}
 
 	machine, err := s.register.Host.Devices.Live(req.GetDevice())
@@ -114,7 +114,8 @@ func (s service) Probe(ctx context.Context, req *registerv1.ProbeComponentReques
 	// The component's row will name the machine, so the machine must not belong to another
 	// customer.
 	if code := identity.CustomerCode(machine.Customer); code != "" && code != component.Customer {
-		return nil, fault.New(fault.Invalid, "%q and %.100q do not belong to the same customer", machine.Name, component.Name()).Try("a machine of one of its users")
+		return nil, fault.New(fault.Invalid, "%q and %.100q do not belong to the same customer", machine.Name, component.Name()).Try("a machine of one of its users").
+			Says(fault.OtherCustomer, machine.Name)
 	}
 	if component.Facts.GetDevice() == machine.ID.String() {
 		return nil, fault.New(fault.Invalid, "a connection from %q to itself says nothing about its users", machine.Name).Try("a machine of one of its users")

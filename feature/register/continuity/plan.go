@@ -106,7 +106,7 @@ func composePlan(in inputs) (*continuityv1.ContinuityPlan, error) {
 		c.writeRunbooks()
 	}
 	if !siteFound {
-		return nil, fault.New(fault.NotFound, "the plan has no site %.70q", in.site).Try("warren continuity, which lists the sites")
+		return nil, fault.New(fault.NotFound, "the plan has no site %.70q", in.site).Try("warren continuity, which lists the sites").Says(fault.NoSuchName, in.site)
 	}
 
 	p.response.Sections = slices.DeleteFunc(p.response.Sections, func(s *continuityv1.Section) bool { return len(s.GetLines()) == 0 })

@@ -31,9 +31,9 @@ func (s service) Remove(ctx context.Context, req *registerv1.RemoveRowRequest) (
 	switch {
 	case row.Automatic && (!req.GetErase() || len(q.History(row.ID)) < 2):
 		return nil, fault.New(fault.Conflict, "%s is listed for as long as the device is, and nothing was typed about it", row.Name()).
-			Try("warren register set components %s state=retired, or take the device out of the mesh", row.ID)
+			Try("warren register set components %s state=retired, or take the device out of the mesh", row.ID).Says(fault.RowOfDevice, row.Name())
 	case row.Removed && !req.GetErase():
-		return nil, fault.New(fault.NotFound, "%.100q was removed already", row.Name()).Try("warren register undo %s %s", row.Table, row.ID)
+		return nil, fault.New(fault.NotFound, "%.100q was removed already", row.Name()).Try("warren register undo %s %s", row.Table, row.ID).Says(fault.DoneAlready)
 	}
 	if loan := q.outstandingLoan(row); loan != nil && !req.GetErase() {
 		return nil, fault.New(fault.Conflict, "%.100q is part of %.100q, which is still out", row.Name(), loan.Name()).

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	registerv1 "warren/api/warren/register/v1"
@@ -146,7 +147,7 @@ func (q request) parseValues(row *book.Row, req *registerv1.SetRowRequest) (map[
 			}
 		default:
 			if values[f.Key], err = f.Parse(text); err != nil {
-				return nil, fault.New(fault.Invalid, "%.60q does not fit the field %s: %w", text, f.Key, err)
+				return nil, fault.New(fault.Invalid, "%.60q does not fit the field %s: %w", text, f.Key, err).Says(fault.BadValue, text)
 			}
 		}
 	}
@@ -157,7 +158,7 @@ func (q request) parseValues(row *book.Row, req *registerv1.SetRowRequest) (map[
 // refuses a key that looks like a misspelling of one of the table's fields.
 func checkExtraKey(table book.Table, key string, intended bool) error {
 	if key == "" || len(key) > maxKeyLen || strings.ContainsAny(key, "\n\t") {
-		return fault.New(fault.Invalid, "%.60q cannot name a field", key).Try("one line of up to %d letters", maxKeyLen)
+		return fault.New(fault.Invalid, "%.60q cannot name a field", key).Try("one line of up to %d letters", maxKeyLen).Says(fault.TextTooLong, strconv.Itoa(maxKeyLen))
 	}
 
 	var keys []string
@@ -198,7 +199,7 @@ func (q request) parseLinks(row *book.Row, f book.Field, text string) (string, e
 			return "", err
 		}
 		if target.ID == row.ID {
-			return "", fault.New(fault.Invalid, "%.100q cannot link to itself", row.Name())
+			return "", fault.New(fault.Invalid, "%.100q cannot link to itself", row.Name()).Says(fault.LinksToItself, row.Name())
 		}
 		ids = append(ids, target.ID)
 	}
@@ -219,7 +220,7 @@ func areAllIDs(words []string) bool {
 // name that another row has already, if an import would then confuse the two rows.
 func (q request) checkFields(row *book.Row, fields book.Fields) error {
 	if fields == "" {
-		return fault.New(fault.Invalid, "a row needs at least one field").Try("name=NAME, or warren register remove")
+		return fault.New(fault.Invalid, "a row needs at least one field").Try("name=NAME, or warren register remove").Says(fault.RowNameless)
 	}
 	if err := book.CheckEdit(q.Table(row.Table), book.Edit{Row: row, Fields: fields}); err != nil {
 		return err
@@ -251,7 +252,7 @@ func (q request) checkFields(row *book.Row, fields book.Fields) error {
 			// replaces that component. It may not repeat the name.
 			if other.ID != row.ID && (!other.Automatic || key == "name") && strings.EqualFold(other.Get(key), text) {
 				return fault.New(fault.Conflict, "the row %.100q has that %s already", other.Name(), key).
-					Try("another %s, or warren register set %s %s FIELD=VALUE to change that row", key, row.Table, other.ID)
+					Try("another %s, or warren register set %s %s FIELD=VALUE to change that row", key, row.Table, other.ID).Says(fault.RowHasValue, other.Name())
 			}
 		}
 	}

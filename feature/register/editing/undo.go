@@ -44,11 +44,12 @@ func (s service) Undo(ctx context.Context, req *registerv1.UndoRowsRequest) (*re
 		if isLoanStep(c) {
 			if obstacles := slices.Concat(keptNotes, q.truncatedHistoryNotes(c)); len(obstacles) > 0 {
 				return nil, fault.New(fault.Conflict, "a loan's step is undone whole or not at all, and %s", obstacles[0]).
-					Try("the loan's next step, or warren register set for both the loan and its component")
+					Try("the loan's next step, or warren register set for both the loan and its component").Says(fault.CannotUndo, obstacles[0])
 			}
 		}
 		if len(edits) == 0 {
-			return nil, fault.New(fault.Conflict, "that change cannot be undone: %s", keptNotes[0]).Try("warren register history %s", c.batch().Table)
+			return nil, fault.New(fault.Conflict, "that change cannot be undone: %s", keptNotes[0]).Try("warren register history %s", c.batch().Table).
+				Says(fault.CannotUndo, keptNotes[0])
 		}
 
 		response := &registerv1.UndoRowsResponse{Undone: q.describeChange(c), Kept: keptNotes}
@@ -73,7 +74,8 @@ func (s service) Undo(ctx context.Context, req *registerv1.UndoRowsRequest) (*re
 		response.Change = written.Change.String()
 		return response, err
 	}
-	return nil, fault.New(fault.NotFound, "there is nothing to undo").Try("warren register history, which lists everybody's changes with their IDs")
+	return nil, fault.New(fault.NotFound, "there is nothing to undo").Try("warren register history, which lists everybody's changes with their IDs").
+		Says(fault.NothingToUndo)
 }
 
 // undoCandidates returns the changes that an undo may take back, the newest first. If name is the

@@ -23,7 +23,7 @@ func Encode(b *book.Book, rows []*book.Row, table book.Table, format string) ([]
 	fields := slices.Concat(table.Fields, extraFields(table, rows))
 	if len(fields)*len(rows) > maxCells {
 		return nil, fault.New(fault.Invalid, "%d rows with %d different fields are too many for one file", len(rows), len(fields)).
-			Try("one customer at a time, or a search")
+			Try("one customer at a time, or a search").Says(fault.TableTooLarge)
 	}
 
 	file := sheet.Table{Name: table.Name, Columns: []sheet.Column{{Heading: "id"}, {Heading: "customer"}}}

@@ -71,7 +71,8 @@ func (s service) Lost(ctx context.Context, req *registerv1.LostRequest) (*regist
 	// The request repeats the ID of the device that its dry run has shown, so that a name cannot
 	// lead to another machine meanwhile.
 	if !l.dryRun && req.GetDevice() != l.response.GetDevice() {
-		return nil, fault.New(fault.Conflict, "%.100q now stands for another device than the one that was shown, so nothing was done", req.GetName()).Try("again")
+		return nil, fault.New(fault.Conflict, "%.100q now stands for another device than the one that was shown, so nothing was done", req.GetName()).Try("again").
+			Says(fault.ChangedSinceShown)
 	}
 
 	l.lockAndErase(ctx, req.GetErase(), wait)
@@ -201,9 +202,11 @@ func (l *lostMachine) checkPreconditions(ctx context.Context) error {
 	case !l.isMember():
 		return fault.New(fault.Conflict, "%q is already revoked, and the register cannot be read", d.Name).Try("warren register")
 	case d.ID == h.Machine.ID:
-		return fault.New(fault.Invalid, "%q is the machine that you are working from", d.Name).Try("the name of the lost machine; warren devices lists them")
+		return fault.New(fault.Invalid, "%q is the machine that you are working from", d.Name).Try("the name of the lost machine; warren devices lists them").
+			Says(fault.NotForLost, d.Name)
 	case h.Machine.Trust().IsController(d.ID):
-		return fault.New(fault.Invalid, "%q is a controller, which is neither locked nor erased", d.Name).Try("warren revoke %s --reason lost", d.Name)
+		return fault.New(fault.Invalid, "%q is a controller, which is neither locked nor erased", d.Name).Try("warren revoke %s --reason lost", d.Name).
+			Says(fault.NotForLost, d.Name)
 	}
 
 	preview, err := l.needs.Nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: l.response.GetDevice(), Reason: lostReason, DryRun: true})

@@ -194,7 +194,8 @@ func (q request) checkDueDate(loan *book.Row, values map[string]string) error {
 // may be nil.
 func (q request) checkShippable(loan, component *book.Row) error {
 	if component == nil || isUnusable(component) {
-		return fault.New(fault.Conflict, "the component of %.100q is gone, lent otherwise, retired or in repair", loan.Name()).Try("warren loans decline %s, and a new request", loan.ID)
+		return fault.New(fault.Conflict, "the component of %.100q is gone, lent otherwise, retired or in repair", loan.Name()).Try("warren loans decline %s, and a new request", loan.ID).
+			Says(fault.NotInStock, loan.Name())
 	}
 	if isHeldByAnother(component, loan) {
 		return q.heldError(component).Try("warren loans decline %s, and a new request", loan.ID)
@@ -228,7 +229,7 @@ func (q request) heldError(component *book.Row) *fault.Error {
 	if person := q.FirstLinked(component, "holder"); person != nil {
 		holder = fmt.Sprintf("%.100q", person.Name())
 	}
-	return fault.New(fault.Conflict, "%.100q is not in stock: %s holds it", component.Name(), holder)
+	return fault.New(fault.Conflict, "%.100q is not in stock: %s holds it", component.Name(), holder).Says(fault.NotInStock, component.Name())
 }
 
 func isUnusable(component *book.Row) bool {
@@ -246,7 +247,7 @@ func (q request) parseValues(typed map[string]string) (map[string]string, error)
 		field, _ := q.Table(book.Loans).Field(key)
 		stored, err := field.Parse(typed[key])
 		if err != nil {
-			return nil, fault.New(fault.Invalid, "%.60q cannot be the %s: %w", typed[key], key, err)
+			return nil, fault.New(fault.Invalid, "%.60q cannot be the %s: %w", typed[key], key, err).Says(fault.BadValue, typed[key])
 		}
 		if stored != "" {
 			values[key] = stored
@@ -263,7 +264,8 @@ func (q request) newLoan(personName string, values map[string]string) (*book.Row
 		return nil, err
 	}
 	if pending := q.pendingRequestOf(person); pending != nil {
-		return nil, fault.New(fault.Conflict, "a request of %.100q waits already", person.Name()).Try("warren loans approve %s", pending.ID)
+		return nil, fault.New(fault.Conflict, "a request of %.100q waits already", person.Name()).Try("warren loans approve %s", pending.ID).
+			Says(fault.RequestWaits, person.Name())
 	}
 
 	loan := book.NewRow(book.Loans, person.Customer)
@@ -283,10 +285,10 @@ func (q request) findLoan(name string, t transition) (*book.Row, error) {
 	ready := slices.DeleteFunc(slices.Clone(named), func(loan *book.Row) bool { return !slices.Contains(t.from, stateOf(loan)) })
 	switch {
 	case len(named) == 0:
-		return nil, fault.New(fault.NotFound, "there is no open loan of %.100q", name).Try("warren loans")
+		return nil, fault.New(fault.NotFound, "there is no open loan of %.100q", name).Try("warren loans").Says(fault.Gone)
 	case len(ready) == 0:
 		return nil, fault.New(fault.Conflict, "%.100q is %s, and only a loan that is %s can be %s", named[0].Name(), stateOf(named[0]), strings.Join(t.from, " or "), t.to).
-			Try("warren register show loans %s", named[0].ID)
+			Try("warren register show loans %s", named[0].ID).Says(fault.ChangedSinceShown)
 	case len(ready) > 1:
 		var ids []string
 		for _, loan := range ready {
@@ -340,7 +342,7 @@ func (q request) chooseComponent(loan *book.Row, name string) (*book.Row, error)
 			return stock[0], nil
 		}
 		return nil, fault.New(fault.Conflict, "no laptop is in stock").Because("no-stock").
-			Try("--component for another kind, or warren register set components name=NAME kind=laptop 'state=in stock'")
+			Try("--component for another kind, or warren register set components name=NAME kind=laptop 'state=in stock'").Says(fault.NoStock)
 	}
 
 	c, err := q.Find(customer, book.Components, name)
@@ -349,13 +351,16 @@ func (q request) chooseComponent(loan *book.Row, name string) (*book.Row, error)
 	}
 	switch other := q.activeLoanOf(c); {
 	case c.Facts.GetPrivate():
-		return nil, fault.New(fault.Conflict, "%.100q is a private machine, which the firm cannot lend", c.Name()).Try("warren loans stock")
+		return nil, fault.New(fault.Conflict, "%.100q is a private machine, which the firm cannot lend", c.Name()).Try("warren loans stock").
+			Says(fault.NotInStock, c.Name())
 	case other != nil:
-		return nil, fault.New(fault.Conflict, "%.100q is not in stock: %.100q has it, and is %s", c.Name(), other.Name(), stateOf(other)).Try("warren loans stock")
+		return nil, fault.New(fault.Conflict, "%.100q is not in stock: %.100q has it, and is %s", c.Name(), other.Name(), stateOf(other)).Try("warren loans stock").
+			Says(fault.NotInStock, c.Name())
 	case isHeldByAnother(c, loan):
 		return nil, q.heldError(c).Try("warren loans stock, or once it is back: warren register set components %s holder=", c.ID)
 	case c.Get("state") != componentInStock:
-		return nil, fault.New(fault.Conflict, "%.100q is not in stock: its state is %.40q", c.Name(), cmp.Or(c.Get("state"), "unknown")).Try("warren loans stock")
+		return nil, fault.New(fault.Conflict, "%.100q is not in stock: its state is %.40q", c.Name(), cmp.Or(c.Get("state"), "unknown")).Try("warren loans stock").
+			Says(fault.NotInStock, c.Name())
 	}
 	return c, nil
 }

@@ -33,7 +33,7 @@ func (s service) WhatIf(ctx context.Context, req *registerv1.WhatIfRequest) (*re
 	missingByCustomer := census.lackingByCustomer
 	if len(missingByCustomer) > 1 && req.GetPeople() != 0 {
 		return nil, fault.New(fault.Invalid, "the people belong to several customers, each with a stock of its own").
-			Try(`--customer with a code, or with "-" for your own firm`).Because("several-customers")
+			Try(`--customer with a code, or with "-" for your own firm`).Because("several-customers").Says(fault.ChooseCustomer)
 	}
 	// With a single customer, the request may ask about fewer or more people than the register
 	// lists. The extra people, called unlisted, need a laptop unless the rules give them none.

@@ -36,7 +36,7 @@ func (h hooks) openCurrent(ctx context.Context) (*book.Book, error) {
 	if stale == "" {
 		return b, nil
 	}
-	return nil, fault.New(fault.Unavailable, "the customer's rows of the register are not known: %s", stale).Try("%s", store.StaleHint(stale))
+	return nil, fault.New(fault.Unavailable, "the customer's rows of the register are not known: %s", stale).Try("%s", store.StaleHint(stale)).Says(fault.CopyOutdated)
 }
 
 // exportRows writes a CSV file for each table in which a customer has rows, as "warren register export" does.

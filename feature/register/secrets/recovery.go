@@ -71,14 +71,15 @@ func (r *request) newRecoverySeal(ctx context.Context, old secret, isExplicit bo
 	switch {
 	case holder != "" && isExplicit:
 		return nil, fault.New(fault.Conflict, "the recovery key still lies on controller %s, which could then open the secret", holder).
-			Try("again after moving the key off that machine: recovery.txt in its state folder, or the file that warren init has saved")
+			Try("again after moving the key off that machine: recovery.txt in its state folder, or the file that warren init has saved").
+			Says(fault.RecoveryKeyExposed, holder)
 	case holder != "":
 		r.unsealedBecause = "that key still lies on controller " + holder
 	case unconfirmed == "" || wasSealed:
 		return &continuityv1.RecoverySeal{Key: log.RecoveryKey()}, nil
 	case isExplicit:
 		return nil, fault.New(fault.Unavailable, "controller %s is down or too old to say whether the recovery key still lies there", unconfirmed).
-			Try("again after starting or upgrading it; if it is lost, warren technicians replace-recovery-key")
+			Try("again after starting or upgrading it; if it is lost, warren technicians replace-recovery-key").Says(fault.RecoveryKeyExposed, unconfirmed)
 	default:
 		r.unsealedBecause = "controller " + unconfirmed + " is down or too old to say whether that key still lies there"
 	}
@@ -124,14 +125,14 @@ func (v *vault) unsealedProblems() []problem.Problem {
 // new key.
 func (r *request) openWithRecoveryKey(s sealedSecret, seed []byte) (string, error) {
 	if len(seed) != ed25519.SeedSize {
-		return "", fault.New(fault.Invalid, "that is not a recovery key").Try("--recovery-key FILE")
+		return "", fault.New(fault.Invalid, "that is not a recovery key").Try("--recovery-key FILE").Says(fault.WrongRecoveryKey)
 	}
 
 	key := ed25519.NewKeyFromSeed(seed)
 	public := key[ed25519.SeedSize:]
 	log := r.Host.Machine.Trust()
 	if err := log.CheckRecoveryKey(key); err != nil && (!r.caller.Admin || !log.WasRecoveryKey(public)) {
-		return "", fault.New(fault.Denied, "%w", err).Try("the newest recovery key of the mesh %s", log.Name())
+		return "", fault.New(fault.Denied, "%w", err).Try("the newest recovery key of the mesh %s", log.Name()).Says(fault.WrongRecoveryKey)
 	}
 
 	switch {
@@ -139,7 +140,7 @@ func (r *request) openWithRecoveryKey(s sealedSecret, seed []byte) (string, erro
 		return "", fault.New(fault.Denied, "secret %q is not sealed to the recovery key", s.name).Try("ask one of its readers; warren secrets lists them")
 	case !bytes.Equal(s.GetRecovery().GetKey(), public):
 		return "", fault.New(fault.Denied, "secret %q is sealed to another of the mesh's recovery keys", s.name).
-			Try("the recovery key that was valid when the secret was last changed")
+			Try("the recovery key that was valid when the secret was last changed").Says(fault.WrongRecoveryKey)
 	}
 
 	password, err := s.openRecoverySeal(key)

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -31,7 +33,7 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 		return nil, err
 	}
 	if stale := call.freshness.GetStale(); stale != "" {
-		return nil, fault.New(fault.Unavailable, "secrets cannot be changed now: %s", stale).Try("%s", store.StaleHint(stale))
+		return nil, fault.New(fault.Unavailable, "secrets cannot be changed now: %s", stale).Try("%s", store.StaleHint(stale)).Says(fault.CopyOutdated)
 	}
 	writer, err := call.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.Secret, Name: req.GetName()})
 	if err != nil {
@@ -46,7 +48,8 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 	case req.GetIfRevision() != 0 && fault.KindOf(err) == fault.NotFound:
 		err = documents.CheckRevision(document.Secret, req.GetName(), nil, req.IfRevision)
 	case req.GetCreate() && err == nil:
-		return nil, fault.New(fault.Conflict, "there is a secret %q already", old.name).Try("another name, or warren secrets set %s", old.name)
+		return nil, fault.New(fault.Conflict, "there is a secret %q already", old.name).Try("another name, or warren secrets set %s", old.name).
+			Says(fault.NameInUse, old.name)
 	case req.GetCreate():
 		old = secret{sealedSecret: sealedSecret{&continuityv1.SealedSecret{}, req.GetName(), ""}, doc: &document.Version{}}
 		old.customer, err = call.customerForNewSecret(ctx, req.GetCustomer())
@@ -77,7 +80,7 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 
 	// The caller must be allowed to see the secrets of the customer that the secret now belongs to.
 	if !store.SeesSecretsOf(call.visibleTo(call.caller), next.customer) {
-		return nil, fault.New(fault.Invalid, "it is not clear which customer is meant").Try("--customer CODE")
+		return nil, fault.New(fault.Invalid, "it is not clear which customer is meant").Try("--customer CODE").Says(fault.ChooseCustomer)
 	}
 	if err := call.resealIfNeeded(ctx, next, old, req); err != nil {
 		return nil, err
@@ -108,13 +111,14 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 func checkSaveRequest(req *continuityv1.SaveSecretRequest) error {
 	switch password := req.GetPassword(); {
 	case password == "" && req.GetCreate():
-		return fault.New(fault.Invalid, "the password is empty").Try("--secret-file FILE")
+		return fault.New(fault.Invalid, "the password is empty").Try("--secret-file FILE").Says(fault.SecretMissing)
 	case len(password) > MaxPassword || strings.ContainsRune(password, 0):
-		return fault.New(fault.Invalid, "a password has to be text of at most %d KiB", MaxPassword>>10).Try("a shorter one")
+		return fault.New(fault.Invalid, "a password has to be text of at most %d KiB", MaxPassword>>10).Try("a shorter one").
+			Says(fault.TextTooLong, strconv.Itoa(MaxPassword))
 	case !identity.ValidText(req.GetNote(), maxNote):
-		return fault.New(fault.Invalid, "a note has to be one line of at most %d bytes", maxNote).Try("a shorter one")
+		return fault.New(fault.Invalid, "a note has to be one line of at most %d bytes", maxNote).Try("a shorter one").Says(fault.TextTooLong, strconv.Itoa(maxNote))
 	case len(req.GetReaders()) > maxReaders:
-		return fault.New(fault.Invalid, "a secret can have %d readers at most", maxReaders).Try("fewer")
+		return fault.New(fault.Invalid, "a secret can have %d readers at most", maxReaders).Try("fewer").Says(fault.TooMany, strconv.Itoa(maxReaders))
 	}
 	return nil
 }
@@ -180,7 +184,8 @@ func (r *request) resealIfNeeded(ctx context.Context, next sealedSecret, old sec
 	case err != nil:
 		return err
 	case sharesNeeded > len(readers):
-		return fault.New(fault.Invalid, "the secret would need %d people to open it, and have %d", sharesNeeded, len(readers)).Try("--reader NAME for each person")
+		return fault.New(fault.Invalid, "the secret would need %d people to open it, and have %d", sharesNeeded, len(readers)).Try("--reader NAME for each person").
+			Says(fault.TooFewReaders, fmt.Sprint(sharesNeeded), strconv.Itoa(len(readers)))
 	case onlyReadersMayChange && slices.EqualFunc(readers, old.GetReaders(), bytes.Equal):
 		return nil
 	}
@@ -234,7 +239,7 @@ func (r *request) openToReseal(ctx context.Context, old secret, recoverySeed []b
 	if old.hasRecoverySeal() {
 		hint += ", or with --recovery-key FILE to keep the password"
 	}
-	return "", "", fault.New(fault.Denied, "you cannot open %q alone, so other readers need a new password", old.name).Try("%s", hint)
+	return "", "", fault.New(fault.Denied, "you cannot open %q alone, so other readers need a new password", old.name).Try("%s", hint).Says(fault.NeedsNewPassword)
 }
 
 // readerKeys returns the public keys of the readers that a request names. If the request names
@@ -259,11 +264,13 @@ func (r *request) readerKeys(old secret, customer string, req *continuityv1.Save
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		switch t, _ := r.Host.Machine.Shown().TechnicianByName(name); {
 		case !t.Active(time.Now()):
-			return nil, fault.New(fault.NotFound, "there is no technician %.70q with access", name).Try("warren technicians")
+			return nil, fault.New(fault.NotFound, "there is no technician %.70q with access", name).Try("warren technicians").Says(fault.NoSuchName, name)
 		case t.ServiceAccount:
-			return nil, fault.New(fault.Invalid, "%s is a service account, which cannot read secrets", t.Name).Try("a person; warren technicians lists them")
+			return nil, fault.New(fault.Invalid, "%s is a service account, which cannot read secrets", t.Name).Try("a person; warren technicians lists them").
+				Says(fault.ServiceAccount, t.Name)
 		case !store.SeesSecretsOf(r.visibleTo(t), customer):
-			return nil, fault.New(fault.Invalid, "%s may not see the secrets of %s", t.Name, cmp.Or(customer, "your own firm")).Try("warren technicians grant %s", t.Name)
+			return nil, fault.New(fault.Invalid, "%s may not see the secrets of %s", t.Name, cmp.Or(customer, "your own firm")).Try("warren technicians grant %s", t.Name).
+				Says(fault.CannotReadSecrets, t.Name)
 		case !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, t.Key) }):
 			keys = append(keys, t.Key)
 		}

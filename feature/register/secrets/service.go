@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -105,7 +106,8 @@ func (s service) newRequest(ctx context.Context) (*request, error) {
 
 	all, freshness := v.copy.refresh(ctx, false)
 	if freshness.GetConfirmed() == 0 {
-		return nil, fault.New(fault.Unavailable, "this machine has no copy of the secrets yet, and %s", freshness.GetStale()).Try("warren status")
+		return nil, fault.New(fault.Unavailable, "this machine has no copy of the secrets yet, and %s", freshness.GetStale()).Try("warren status").
+			Says(fault.CopyOutdated)
 	}
 
 	visible := v.visibleTo(caller)
@@ -127,9 +129,9 @@ func (r *request) findSecret(name string) (secret, error) {
 		return r.secrets[i], nil
 	}
 	if stale := r.freshness.GetStale(); stale != "" {
-		return secret{}, fault.New(fault.NotFound, "this machine's copy has no secret %.70q, and %s", name, stale).Try("warren secrets")
+		return secret{}, fault.New(fault.NotFound, "this machine's copy has no secret %.70q, and %s", name, stale).Try("warren secrets").Says(fault.CopyOutdated)
 	}
-	return secret{}, fault.New(fault.NotFound, "there is no secret %.70q", name).Try("warren secrets")
+	return secret{}, fault.New(fault.NotFound, "there is no secret %.70q", name).Try("warren secrets").Says(fault.NoSuchName, name)
 }
 
 // technicianByKey returns the technician with a public key. For an unknown key it returns a revoked
@@ -197,6 +199,11 @@ func (s service) List(ctx context.Context, req *continuityv1.ListSecretsRequest)
 		return strings.EqualFold(t.Name, req.GetKnownTo()) || t.HasID(req.GetKnownTo())
 	}
 	answer := &continuityv1.ListSecretsResponse{Freshness: call.freshness}
+	for _, t := range call.Host.Machine.Shown().Technicians() {
+		if scope.OneCustomer && call.hasAccess(t, scope.Customer) {
+			answer.PossibleReaders = append(answer.PossibleReaders, t.Name)
+		}
+	}
 	for _, item := range call.secrets {
 		if scope.Has(item.customer) && (req.GetKnownTo() == "" || slices.ContainsFunc(item.knownToKeys(), matchesKnownTo)) {
 			answer.Secrets = append(answer.Secrets, call.secretMessage(item, b))
@@ -259,7 +266,8 @@ func (r *request) newOpener(ctx context.Context, target secret) (o opener, err e
 // audit log. The caller gets the text only after the audit note has been queued.
 func (s service) revealAudited(ctx context.Context, req *continuityv1.SecretRequest, produce func(*request, opener) (text, action string, _ error)) (*continuityv1.SecretText, error) {
 	if len(req.GetReason()) > maxReason || len(req.GetShares()) > maxReaders {
-		return nil, fault.New(fault.Invalid, "a reason may have %d bytes, and there can be %d shares at most", maxReason, maxReaders).Try("fewer")
+		return nil, fault.New(fault.Invalid, "a reason may have %d bytes, and there can be %d shares at most", maxReason, maxReaders).Try("fewer").
+			Says(fault.ReasonTooLong, strconv.Itoa(maxReason))
 	}
 
 	call, err := s.newRequest(ctx)
@@ -317,7 +325,7 @@ func (s service) Share(ctx context.Context, req *continuityv1.SecretRequest) (*c
 				Try("ask another holder for warren secrets share %s --to %s", o.name, call.caller.Name)
 		}
 		if t := call.technicianByKey(o.GetReaders()[recipient]); !call.hasAccess(t, o.customer) {
-			return "", "", fault.New(fault.Denied, "%s no longer has access, and gets no share", t.Name).Try("another holder")
+			return "", "", fault.New(fault.Denied, "%s no longer has access, and gets no share", t.Name).Try("another holder").Says(fault.CannotReadSecrets, t.Name)
 		}
 
 		text, err := o.passShare(recipient)
@@ -337,7 +345,8 @@ func (r *request) noteInAuditLog(customer, action, reason string) error {
 	}
 	r.mu.Unlock()
 	if !hasRoom {
-		return fault.New(fault.Conflict, "you have opened %d secrets within a minute, and the audit log takes no more", maxAuditNotesPerMinute).Because("often").Try("again in a minute")
+		return fault.New(fault.Conflict, "you have opened %d secrets within a minute, and the audit log takes no more", maxAuditNotesPerMinute).Because("often").Try("again in a minute").
+			Says(fault.TooManyRequests)
 	}
 
 	event := auditqueue.Event{

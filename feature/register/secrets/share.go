@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/cloudflare/circl/secretsharing"
@@ -36,10 +37,10 @@ type opener struct {
 func (o opener) tooFewReadersError() error {
 	if o.hasRecoverySeal() {
 		return fault.New(fault.Denied, "secret %q opens only with the recovery key: too few of its readers are left", o.displayName).
-			Try("warren secrets open %s --recovery-key FILE", o.displayName)
+			Try("warren secrets open %s --recovery-key FILE", o.displayName).Says(fault.ReadersGone)
 	}
 	return fault.New(fault.Denied, "secret %q cannot be opened: too few of its readers are left", o.name).
-		Try("reset the password on its system, then warren secrets set %s --reader NAMES --needs N --secret-file FILE", o.name)
+		Try("reset the password on its system, then warren secrets set %s --reader NAMES --needs N --secret-file FILE", o.name).Says(fault.ReadersGone)
 }
 
 // sealVersion returns eight hex digits that change whenever the secret is sealed again.
@@ -52,7 +53,8 @@ func (o opener) ownShare() (index int, raw []byte, err error) {
 		if len(o.activeReaders) < o.sharesNeeded() {
 			return 0, nil, o.tooFewReadersError()
 		}
-		return 0, nil, fault.New(fault.Denied, "secret %q is not sealed to you", o.name).Try("ask %s", fault.FirstNames(o.activeReaders))
+		return 0, nil, fault.New(fault.Denied, "secret %q is not sealed to you", o.name).Try("ask %s", fault.FirstNames(o.activeReaders)).
+			Says(fault.NotAReader, fault.FirstNames(o.activeReaders))
 	}
 
 	if raw, err = unsealBox(o.key, o.sealLabel(), o.GetShares()[index]); err != nil {
@@ -62,7 +64,8 @@ func (o opener) ownShare() (index int, raw []byte, err error) {
 }
 
 func (o opener) damagedError() error {
-	return fault.New(fault.Conflict, "secret %q cannot be opened: %w", o.name, errDamaged).Try("ask its author to enter it again with warren secrets set %s", o.name)
+	return fault.New(fault.Conflict, "secret %q cannot be opened: %w", o.name, errDamaged).Try("ask its author to enter it again with warren secrets set %s", o.name).
+		Says(fault.SecretDamaged)
 }
 
 // passShare returns the caller's share as text, sealed to the reader at the index recipient.
@@ -84,7 +87,8 @@ func (o opener) shareText(sender, recipient int, raw []byte) (string, error) {
 func (o opener) receiveShare(text string, ownIndex int) (senderIndex int, share secretsharing.Share, _ error) {
 	parts := strings.Split(strings.Join(strings.Fields(text), ""), ":") // mail programs break long lines
 	if len(parts) < 3 || parts[0] != "share" || !identity.ValidName(parts[2]) {
-		return 0, share, fault.New(fault.Invalid, "one of the shares is not a share").Try(`the whole line that warren secrets share printed, from "share:" on`)
+		return 0, share, fault.New(fault.Invalid, "one of the shares is not a share").Try(`the whole line that warren secrets share printed, from "share:" on`).
+			Says(fault.BadShare, "it is not a share")
 	}
 
 	// Pad the parts, so that a truncated text still gets a specific error below.
@@ -95,7 +99,8 @@ func (o opener) receiveShare(text string, ownIndex int) (senderIndex int, share 
 	version := parts[4]
 
 	shareError := func(format string, args ...any) error {
-		refusal := fault.New(fault.Invalid, "the share of %s %s", sender, fmt.Sprintf(format, args...))
+		refusal := fault.New(fault.Invalid, "the share of %s %s", sender, fmt.Sprintf(format, args...)).
+			Says(fault.BadShare, "the share of "+sender+" "+fmt.Sprintf(format, args...))
 		if !slices.Contains(o.activeReaders, sender) {
 			return refusal.Try("warren secrets, which lists the holders")
 		}
@@ -108,7 +113,8 @@ func (o opener) receiveShare(text string, ownIndex int) (senderIndex int, share 
 	case secretName != o.name:
 		return 0, share, shareError("is for the secret %.70q", secretName)
 	case senderIndex < 0:
-		return 0, share, fault.New(fault.Invalid, "%s holds no share of %q", sender, o.name).Try("ask %s", fault.FirstNames(o.activeReaders))
+		return 0, share, fault.New(fault.Invalid, "%s holds no share of %q", sender, o.name).Try("ask %s", fault.FirstNames(o.activeReaders)).
+			Says(fault.BadShare, sender+" holds no share of it")
 	case len(box) > 0 && recipient != o.readerNames[ownIndex]:
 		return 0, share, shareError("was made for %.70q", recipient)
 	case len(box) > 0 && version != o.sealVersion():
@@ -157,7 +163,8 @@ func (o opener) openPassword(passedShares []string) (password string, senders []
 			return "", nil, o.tooFewReadersError()
 		}
 		return "", nil, fault.New(fault.Denied, "secret %q needs the shares of %d people, and you have %d", o.name, o.sharesNeeded(), len(shares)).
-			Try("ask %d of %s to run: warren secrets share %s --to %s", o.sharesNeeded()-len(shares), fault.FirstNames(others), o.name, o.readerNames[ownIndex])
+			Try("ask %d of %s to run: warren secrets share %s --to %s", o.sharesNeeded()-len(shares), fault.FirstNames(others), o.name, o.readerNames[ownIndex]).
+			Says(fault.TooFewShares, fmt.Sprint(o.sharesNeeded()), strconv.Itoa(len(shares)))
 	}
 
 	if password, err = o.openWithShares(shares); err != nil {

@@ -118,7 +118,7 @@ func (r *Register) Rights(ctx context.Context) (policy.RegisterRights, error) {
 	rights := r.Host.Machine.View.RegisterRights(technician)
 	if rights.Read.None() {
 		return rights, fault.New(fault.Denied, "the policy does not let %s read the register", technician.Name).
-			Try(`ask an admin for a grant with "register": "read"`).Because("no-register")
+			Try(`ask an admin for a grant with "register": "read"`).Because("no-register").Says(fault.NotGranted)
 	}
 	return rights, nil
 }
@@ -136,7 +136,8 @@ func (r *Register) Open(ctx context.Context) (*book.Book, error) {
 	signed, freshness := r.copy.refresh(ctx)
 	fetching.Wait()
 	if freshness.GetConfirmed() == 0 && signed.Sequence() == 0 {
-		return nil, fault.New(fault.Unavailable, "this machine has no copy of the register yet, and %s", freshness.GetStale()).Try("warren status")
+		return nil, fault.New(fault.Unavailable, "this machine has no copy of the register yet, and %s", freshness.GetStale()).Try("warren status").
+			Says(fault.CopyOutdated)
 	}
 
 	r.mu.Lock()
@@ -179,7 +180,7 @@ func (r *Register) OpenFor(ctx context.Context, customer string) (*book.Book, bo
 
 	code, err := r.ResolveCustomer(ctx, customer)
 	if err == nil && !b.Rights.Read.Has(code) {
-		err = fault.New(fault.Denied, "the policy does not let you read the register of %s", ownerName(code)).Try("ask an admin")
+		err = fault.New(fault.Denied, "the policy does not let you read the register of %s", ownerName(code)).Try("ask an admin").Says(fault.NotGranted)
 	}
 	return b, book.ScopeOf(code), err
 }
@@ -215,7 +216,8 @@ func (r *Register) CustomerForNewRow(ctx context.Context, b *book.Book, scope bo
 	case 1:
 		return codes[0], nil
 	default:
-		return "", fault.New(fault.Invalid, "it is not clear which customer is meant").Try("--customer with one of %s", fault.FirstNames(codes))
+		return "", fault.New(fault.Invalid, "it is not clear which customer is meant").Try("--customer with one of %s", fault.FirstNames(codes)).
+			Says(fault.ChooseCustomer)
 	}
 }
 
@@ -244,7 +246,7 @@ func CheckMayWrite(rights policy.RegisterRights, customer string) error {
 	if !rights.Write.None() {
 		what += " of " + ownerName(customer)
 	}
-	return fault.New(fault.Denied, "the policy does not let you write %s", what).Try(`ask an admin for a grant with "register": "write"`)
+	return fault.New(fault.Denied, "the policy does not let you write %s", what).Try(`ask an admin for a grant with "register": "write"`).Says(fault.OnlyWatches)
 }
 
 func ownerName(code string) string {

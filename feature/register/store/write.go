@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -126,7 +127,7 @@ func CheckSize(e book.Edit) error {
 	}
 	edited := &book.Row{ID: e.Row.ID, Fields: e.Fields}
 	return fault.New(fault.Invalid, "the row %.100q would have %d KiB, and a row may have %d", edited.Name(), len(e.Fields)>>10+1, rows.MaxText>>10).
-		Try("a shorter text, or a link to it")
+		Try("a shorter text, or a link to it").Says(fault.TextTooLong, strconv.Itoa(rows.MaxText))
 }
 
 // writeCommand signs edits as one command, proposes the command, and returns the number of rows
@@ -242,15 +243,15 @@ func (r *Register) explainWriteError(err error, result WriteResult, severalComma
 	failure := fault.Of(err)
 	switch {
 	case errors.As(err, new(*Conflict)):
-		failure = fault.New(fault.Conflict, "%w", err).Try("again, after looking at the row")
+		failure = fault.New(fault.Conflict, "%w", err).Try("again, after looking at the row").Says(fault.ChangedSinceShown)
 	case errors.Is(err, state.ErrFull):
 		failure = fault.New(fault.Conflict, "the register is full: with their history, rows may take %d MiB", rows.MaxBytes>>20).Because("full").
-			Try("warren register erase, for rows that you no longer need")
+			Try("warren register erase, for rows that you no longer need").Says(fault.NoRoom)
 	}
 
 	if !severalCommands || result.Rows == 0 {
 		return failure
 	}
 	return fault.New(failure.Kind, "it stopped after %d rows: %w", result.Rows, errors.New(failure.Message)).Because(failure.Reason).
-		Try("the same again, which adds only what is missing, or warren register undo %s", result.Change)
+		Try("the same again, which adds only what is missing, or warren register undo %s", result.Change).Says(fault.StoppedAfter, fmt.Sprint(result.Rows))
 }

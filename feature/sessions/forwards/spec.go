@@ -113,9 +113,10 @@ func checkSpec(f *warrenv1.Forward) error {
 	case kind == SOCKS && (f.GetUdp() || targetOf(f) != forward.Address{}):
 		return fault.New(fault.Invalid, "a SOCKS proxy carries only TCP, and has no fixed destination").Try("warren forward --help")
 	case kind != SOCKS && !targetOf(f).ValidTarget():
-		return fault.New(fault.Invalid, "%.80q is not a valid destination", targetOf(f)).Try("a host name or IP address, and a port from 1 to 65535")
+		return fault.New(fault.Invalid, "%.80q is not a valid destination", targetOf(f)).Try("a host name or IP address, and a port from 1 to 65535").
+			Says(fault.BadDestination, targetOf(f).String())
 	case len(f.GetReason()) > session.MaxReason || !utf8.ValidString(f.GetReason()):
-		return fault.New(fault.Invalid, "the reason must be text of at most %d bytes", session.MaxReason)
+		return fault.New(fault.Invalid, "the reason must be text of at most %d bytes", session.MaxReason).Says(fault.ReasonTooLong, strconv.Itoa(session.MaxReason))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -107,7 +108,7 @@ func (t *Table) End(prefix string) (*warrenv1.Forward, error) {
 	found := slices.DeleteFunc(t.allEntries(), func(e *entry) bool { return !matches(e.spec.GetId()) && !matches(e.snapshot().GetSession()) })
 	switch {
 	case len(found) == 0:
-		return nil, fault.New(fault.NotFound, "there is no forward %.40q on this machine", prefix).Try("warren forwards")
+		return nil, fault.New(fault.NotFound, "there is no forward %.40q on this machine", prefix).Try("warren forwards").Says(fault.Gone)
 	case len(found) > 1:
 		return nil, fault.New(fault.Invalid, "%d forwards begin with %.40q", len(found), prefix).Try("more of the ID, from warren forwards --json")
 	}
@@ -154,7 +155,8 @@ func (t *Table) launchEntry(r record, lifetime string, w *watcher) (*entry, erro
 	case t.stopped:
 		return nil, errStopped
 	case len(t.entries) == maxForwards:
-		return nil, fault.New(fault.Conflict, "a machine can have at most %d forwards", maxForwards).Try("warren forwards, and remove some")
+		return nil, fault.New(fault.Conflict, "a machine can have at most %d forwards", maxForwards).Try("warren forwards, and remove some").
+			Says(fault.TooManyOpen, strconv.Itoa(maxForwards))
 	case slices.ContainsFunc(t.entries, func(e *entry) bool { return e.spec.GetId() == r.ID }):
 		return nil, fault.New(fault.Unavailable, "forward %s is still running", r.ID).Try("again in a moment")
 	}

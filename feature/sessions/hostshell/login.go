@@ -98,7 +98,8 @@ func (l *login) verifyHostKey(key hostKey) error {
 
 	if key != l.knownKey {
 		return fault.New(fault.Denied, "the SSH key of %s has changed from %s to %s: somebody may be posing as the host", l.host, l.knownKey.Fingerprint, key.Fingerprint).
-			Try("warren gateway forget-key %s, if you know why it has changed", l.host)
+			Try("warren gateway forget-key %s, if you know why it has changed", l.host).
+			Says(fault.HostKeyChanged, fmt.Sprint(l.host), l.knownKey.Fingerprint, key.Fingerprint)
 	}
 	return nil
 }
@@ -138,9 +139,12 @@ func (l *login) explainFailure(err error) error {
 	case errors.Is(err, errCancelled):
 		return errCancelled
 	case l.passwordPrompts > 0:
-		return fault.New(fault.Denied, "%s did not accept the login of %q", l.host, l.user).Try("again, with a user and password of the host")
+		return fault.New(fault.Denied, "%s did not accept the login of %q", l.host, l.user).Try("again, with a user and password of the host").
+			Says(fault.LoginRefused, fmt.Sprint(l.host), l.user)
 	case strings.Contains(err.Error(), "unable to authenticate"): // the library has no error type for this
-		return fault.New(fault.Denied, "%s accepts no passwords", l.host).Try("warren shell %s, which uses your SSH keys", l.host)
+		return fault.New(fault.Denied, "%s accepts no passwords", l.host).Try("warren shell %s, which uses your SSH keys", l.host).
+			Says(fault.NoPasswords, fmt.Sprint(l.host))
 	}
-	return fault.New(fault.Unavailable, "no SSH connection to %s: %.200q", l.host, err.Error()).Try("warren shell %s, which uses your own ssh and its settings", l.host)
+	return fault.New(fault.Unavailable, "no SSH connection to %s: %.200q", l.host, err.Error()).Try("warren shell %s, which uses your own ssh and its settings", l.host).
+		Says(fault.NoSSH, fmt.Sprint(l.host))
 }

@@ -3,6 +3,7 @@ package hostshell
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"warren/node/client"
@@ -67,7 +68,7 @@ func tunnelFault(host string, err error) error {
 		return client.Lost(host)
 	}
 
-	f := fault.New(fault.Unavailable, "the gateway cannot connect to the SSH port of %s: %w", host, failure)
+	f := fault.New(fault.Unavailable, "the gateway cannot connect to the SSH port of %s: %w", host, failure).Says(fault.NoSSH, fmt.Sprint(host))
 	if failure == forward.Refused {
 		return f.Try("check that it runs an SSH server; to set its port: warren gateway adopt NAME ADDRESS --ssh-port PORT")
 	}

@@ -254,7 +254,8 @@ func (a *Agent) runPlan(ctx context.Context, name string, forgetMounts bool, pro
 
 	plan, planExists := a.member.Documents().Plan(name)
 	if self := a.member.Self(); !planExists || !plan.Selects(self) {
-		return nil, fault.New(fault.Unavailable, "%s has not received plan %.70q", self.Name, name).Try("again when it has reached a controller")
+		return nil, fault.New(fault.Unavailable, "%s has not received plan %.70q", self.Name, name).Try("again when it has reached a controller").
+			Says(fault.PlanNotReceived, self.Name)
 	}
 	if forgetMounts {
 		a.updateAttempt(name, func(attempt *snapshotv1.Attempt) { attempt.Mounts = nil })

@@ -137,7 +137,8 @@ func (a *Agent) restoreFromStore(ctx context.Context, r *restore, statement *war
 	}()
 
 	if !filepath.IsAbs(permit.GetDir()) && permit.GetDir() != "/" {
-		return fault.New(fault.Invalid, "%.200q is not an absolute path on %s", permit.GetDir(), m.Self().Name).Try(`a folder such as /srv/restored or C:\Restored`)
+		return fault.New(fault.Invalid, "%.200q is not an absolute path on %s", permit.GetDir(), m.Self().Name).Try(`a folder such as /srv/restored or C:\Restored`).
+			Says(fault.NotAbsolute, permit.GetDir())
 	}
 	if err := permit.CheckStore(access.GetStore(), m.Trust(), time.Now()); err != nil {
 		return err

@@ -61,7 +61,8 @@ func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snap
 	}
 	switch {
 	case fault.KindOf(err) == fault.Denied && fault.Of(err).Reason == "key":
-		return nil, fault.New(fault.Denied, "your key does not open %s: it is damaged, or older than your being an admin", location).Try("again later, when a controller has made a new one; warren snapshots stores shows whether the store has stopped")
+		return nil, fault.New(fault.Denied, "your key does not open %s: it is damaged, or older than your being an admin", location).
+			Try("again later, when a controller has made a new one; warren snapshots stores shows whether the store has stopped").Says(fault.BackupNotForKey)
 	case err != nil:
 		return nil, fault.New(fault.KindOf(err), "%s: %w", location, err)
 	case opened.Log().Mesh() != s.Host.Machine.Mesh:
@@ -125,7 +126,7 @@ func (s Service) findNewestCopy(ctx context.Context, req *snapshotv1.DrillReques
 }
 
 func errNoCopy(list *snapshotv1.ListResponse, req *snapshotv1.DrillRequest) error {
-	err := fault.New(fault.NotFound, "no store has a backup of a controller")
+	err := fault.New(fault.NotFound, "no store has a backup of a controller").Says(fault.NoStoredBackup)
 	switch {
 	case len(req.GetRecovery()) > 0 && req.GetStore() == "":
 		return fault.New(fault.NotFound, "no store and no member that is online has a backup of a controller").Try("warren status")

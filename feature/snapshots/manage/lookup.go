@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -38,7 +39,7 @@ type lookup struct {
 // stores in parallel which backup each would use.
 func (s Service) newLookup(ctx context.Context, key ed25519.PrivateKey, wanted *snapshotv1.Wanted) (*lookup, error) {
 	if len(wanted.GetPaths()) > signed.MaxPaths {
-		return nil, fault.New(fault.Invalid, "at most %d paths can be named", signed.MaxPaths).Try("their folder")
+		return nil, fault.New(fault.Invalid, "at most %d paths can be named", signed.MaxPaths).Try("their folder").Says(fault.TooMany, strconv.Itoa(signed.MaxPaths))
 	}
 
 	l := &lookup{Service: s, key: key, at: wanted.GetAt()}
@@ -55,7 +56,8 @@ func (s Service) newLookup(ctx context.Context, key ed25519.PrivateKey, wanted *
 	}
 	l.rows = list.GetRows()
 	if len(l.rows) == 0 && wanted.GetPlan() != "" {
-		return nil, fault.New(fault.NotFound, "%.70s has no backup that you may see by plan %.70q", wanted.GetDevice(), wanted.GetPlan()).Try("warren snapshots --all")
+		return nil, fault.New(fault.NotFound, "%.70s has no backup that you may see by plan %.70q", wanted.GetDevice(), wanted.GetPlan()).Try("warren snapshots --all").
+			Says(fault.NoBackup)
 	}
 
 	rows, err := chooseRows(l.rows, wanted.GetDevice(), l.paths, l.at)

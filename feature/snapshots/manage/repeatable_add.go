@@ -37,7 +37,7 @@ func (s Service) checkKeepsCustomers(old, plan *snapshotv1.Plan) error {
 		return nil
 	}
 	return fault.New(fault.Conflict, "there is a plan %q already, and it backs up %s", plan.GetName(), strings.Join(lost, ", ")).
-		Try("another name, or warren snapshots plans set %s", plan.GetName())
+		Try("another name, or warren snapshots plans set %s", plan.GetName()).Says(fault.NameInUse, plan.GetName())
 }
 
 // checkKeepsLocation guards a repeatable addition of a store, which replaces an old store of the
@@ -46,5 +46,6 @@ func checkKeepsLocation(old signed.Store, draft *snapshotv1.Store) error {
 	if old.GetNode() == draft.GetNode() && old.Location() == draft.GetDir()+draft.GetBucket() {
 		return nil
 	}
-	return fault.New(fault.Conflict, "there is a store %q already, in another place", draft.GetName()).Try("another name, or warren snapshots stores set %s", draft.GetName())
+	return fault.New(fault.Conflict, "there is a store %q already, in another place", draft.GetName()).Try("another name, or warren snapshots stores set %s", draft.GetName()).
+		Says(fault.NameInUse, draft.GetName())
 }

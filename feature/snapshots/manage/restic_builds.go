@@ -100,7 +100,8 @@ func (s Service) publishRestic(ctx context.Context, stream progressStream) error
 
 		switch {
 		case len(next.GetBySystem()) == 0:
-			return fault.New(fault.NotFound, "restic %s is not beside this machine's warren", restic.Version).Try("install the package warren-restic here; make build puts restic into bin")
+			return fault.New(fault.NotFound, "restic %s is not beside this machine's warren", restic.Version).Try("install the package warren-restic here; make build puts restic into bin").
+				Says(fault.NoRestic)
 		case proto.Equal(next, previous):
 			return documents.ErrUnchanged
 		}

@@ -32,7 +32,7 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 		return err
 	}
 	if !signed.IsAbsolute(req.GetDir()) {
-		return fault.New(fault.Invalid, "%.200q is not an absolute path", req.GetDir()).Try("--to DEVICE:/srv/restored")
+		return fault.New(fault.Invalid, "%.200q is not an absolute path", req.GetDir()).Try("--to DEVICE:/srv/restored").Says(fault.NotAbsolute, req.GetDir())
 	}
 
 	target, err := s.Host.Devices.Live(req.GetTarget())

@@ -163,7 +163,8 @@ func (s Service) gatherReports(ctx context.Context) status.Reports {
 // from a controller, so its repository is checked against its machine.
 func (s Service) signPermit(key ed25519.PrivateKey, row *snapshotv1.Row, permit *snapshotv1.Permit) (*warrenv1.Statement, error) {
 	if !strings.HasPrefix(row.GetRepository(), row.GetNode()) {
-		return nil, fault.New(fault.Conflict, "a controller has named another machine's backups for %s", row.GetDevice()).Try("warren controllers")
+		return nil, fault.New(fault.Conflict, "a controller has named another machine's backups for %s", row.GetDevice()).Try("warren controllers").
+			Says(fault.ControllerWrong)
 	}
 
 	permit.Node = row.GetNode()

@@ -73,9 +73,9 @@ func (s Service) signDocument(ctx context.Context, kind, name string, ifRevision
 func checkName(noun, name string, taken, replace bool) error {
 	switch {
 	case !identity.ValidName(name):
-		return fault.New(fault.Invalid, "a %s cannot be named %.70q", noun, name).Try("up to %d of a-z, 0-9 and '-'", identity.MaxName)
+		return fault.New(fault.Invalid, "a %s cannot be named %.70q", noun, name).Try("up to %d of a-z, 0-9 and '-'", identity.MaxName).Says(fault.BadName, name)
 	case taken && !replace:
-		return fault.New(fault.Conflict, "there is a %s %q already", noun, name).Try("warren snapshots %ss set %s", noun, name)
+		return fault.New(fault.Conflict, "there is a %s %q already", noun, name).Try("warren snapshots %ss set %s", noun, name).Says(fault.NameInUse, name)
 	}
 	return nil
 }
@@ -122,7 +122,8 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	}
 	draft.Node = storeMachine.ID.String()
 	if !signed.IsManaged(storeMachine) {
-		return nil, fault.New(fault.Denied, "%s is not a managed machine, so it cannot be a store", storeMachine.Name).Try("a managed Linux machine")
+		return nil, fault.New(fault.Denied, "%s is not a managed machine, so it cannot be a store", storeMachine.Name).Try("a managed Linux machine").
+			Says(fault.NotManaged, storeMachine.Name)
 	}
 	if err := s.checkLocation(draft, old.Store, storeMachine); err != nil {
 		return nil, err
@@ -172,7 +173,7 @@ func (s Service) checkMove(ctx context.Context, store signed.Store, to trust.Dev
 		mayHaveBackups := row.GetStore() == store.GetName() && (row.GetLastBackup() != 0 || row.GetUnreported())
 		if mayHaveBackups && !signed.MayHold(to, row.GetCustomer()) {
 			return fault.New(fault.Denied, "%s belongs to customer %s, and store %q has backups of %s, which is not theirs", to.Name, to.Customer, store.GetName(), row.GetDevice()).
-				Try("a machine of the same customer, or of none")
+				Try("a machine of the same customer, or of none").Says(fault.StoreOfOther, store.GetName(), row.GetDevice())
 		}
 	}
 	return err
@@ -193,7 +194,8 @@ func (s Service) checkLocation(draft, old *snapshotv1.Store, storeMachine trust.
 		draft.Credentials = nil
 		draft.Region = ""
 		if !path.IsAbs(draft.GetDir()) || draft.GetDir() == "/" || !signed.IsAbsolute(draft.GetDir()) {
-			return fault.New(fault.Invalid, "%.200q is not the absolute path of a folder on Linux", draft.GetDir()).Try("--dir /srv/backups")
+			return fault.New(fault.Invalid, "%.200q is not the absolute path of a folder on Linux", draft.GetDir()).Try("--dir /srv/backups").
+				Says(fault.NotAbsolute, draft.GetDir())
 		}
 	// The location is a bucket, and the request has a new access key for it.
 	case len(draft.GetCredentials()) > 0:
@@ -205,12 +207,13 @@ func (s Service) checkLocation(draft, old *snapshotv1.Store, storeMachine trust.
 	case old.GetBucket() == draft.GetBucket() && old.GetNode() == draft.GetNode():
 		draft.Credentials = old.GetCredentials()
 	default:
-		return fault.New(fault.Invalid, "a bucket needs an access key").Try("--secret-file FILE")
+		return fault.New(fault.Invalid, "a bucket needs an access key").Try("--secret-file FILE").Says(fault.SecretMissing)
 	}
 
 	for _, other := range s.Documents().Stores {
 		if other.GetName() != draft.GetName() && locationsOverlap(draft, other) {
-			return fault.New(fault.Conflict, "store %q uses %s already", other.GetName(), other.Location()).Try("a place of its own")
+			return fault.New(fault.Conflict, "store %q uses %s already", other.GetName(), other.Location()).Try("a place of its own").
+				Says(fault.PlaceInUse, other.GetName())
 		}
 	}
 	return err
@@ -253,7 +256,7 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 	}
 	store, ok := s.Documents().Store(plan.GetStore())
 	if !ok {
-		return fault.New(fault.NotFound, "there is no store %.70q", plan.GetStore()).Try("warren snapshots stores")
+		return fault.New(fault.NotFound, "there is no store %.70q", plan.GetStore()).Try("warren snapshots stores").Says(fault.NoSuchName, plan.GetStore())
 	}
 	if plan.GetScope() == nil {
 		if plan.Scope, err = s.resolveScope(ctx, plan.GetSelector()); err != nil {
@@ -271,7 +274,7 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 		outcome.Files++
 		if !signed.MayHold(storeMachine, machine.Customer) {
 			return fault.New(fault.Denied, "store %q is on a machine of customer %s, and %s is not theirs", store.GetName(), storeMachine.Customer, machine.Name).
-				Try("a store on a machine of the same customer, or of none")
+				Try("a store on a machine of the same customer, or of none").Says(fault.StoreOfOther, store.GetName(), machine.Name)
 		}
 	}
 
@@ -307,7 +310,7 @@ func (s Service) resolveScope(ctx context.Context, selector []string) (*jobv1.Sc
 	scope := &jobv1.Scope{}
 	isBlank := func(word string) bool { return strings.TrimSpace(word) == "" || strings.HasSuffix(word, ":") }
 	if len(selector) == 0 || slices.ContainsFunc(selector, isBlank) {
-		return nil, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
+		return nil, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines").Says(fault.NoDevicesNamed)
 	}
 
 	for _, word := range selector {
@@ -335,7 +338,8 @@ func (s Service) resolveScope(ctx context.Context, selector []string) (*jobv1.Sc
 		}
 		found = slices.DeleteFunc(found, func(machine trust.Device) bool { return !signed.IsManaged(machine) })
 		if len(found) == 0 {
-			return nil, fault.New(fault.Denied, "%.200q selects no managed machine, and private machines are not backed up", word).Try("warren devices")
+			return nil, fault.New(fault.Denied, "%.200q selects no managed machine, and private machines are not backed up", word).Try("warren devices").
+				Says(fault.NoMatch)
 		}
 		for _, machine := range found {
 			scope.Nodes = append(scope.Nodes, machine.ID[:])
@@ -363,13 +367,14 @@ func (s Service) Remove(ctx context.Context, req *snapshotv1.RemoveRequest) (*sn
 		_, exists = s.Documents().Store(name)
 	}
 	if !exists {
-		return nil, fault.New(fault.NotFound, "there is no %s %.70q", noun, name).Try("warren snapshots %ss", noun)
+		return nil, fault.New(fault.NotFound, "there is no %s %.70q", noun, name).Try("warren snapshots %ss", noun).Says(fault.NoSuchName, name)
 	}
 
 	// A store that a plan still uses cannot be removed.
 	for _, plan := range s.Documents().Plans {
 		if plan.GetStore() == req.GetStore() {
-			return nil, fault.New(fault.Conflict, "plan %q uses store %q", plan.GetName(), name).Try("warren snapshots plans remove %s", plan.GetName())
+			return nil, fault.New(fault.Conflict, "plan %q uses store %q", plan.GetName(), name).Try("warren snapshots plans remove %s", plan.GetName()).
+				Says(fault.StoreInUse, plan.GetName(), name)
 		}
 	}
 

@@ -40,7 +40,8 @@ func (s Service) forEachRow(ctx context.Context, req *snapshotv1.ListRequest, st
 		return err
 	}
 	if len(list.GetRows()) == 0 {
-		return fault.New(fault.NotFound, "no backup plan that you may see covers %.200s", strings.Join(req.GetSelector(), " ")).Try("warren snapshots, or warren snapshots plans add")
+		return fault.New(fault.NotFound, "no backup plan that you may see covers %.200s", strings.Join(req.GetSelector(), " ")).Try("warren snapshots, or warren snapshots plans add").
+			Says(fault.NoMatch)
 	}
 
 	var workers errgroup.Group

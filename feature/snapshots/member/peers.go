@@ -78,7 +78,8 @@ func (m *Member) dialMember(ctx context.Context, _, address string) (net.Conn, e
 			break
 		}
 	}
-	return nil, fault.New(fault.Unavailable, "%s does not answer", m.Host.Devices.NameOf(id)).Try("again when it is online")
+	return nil, fault.New(fault.Unavailable, "%s does not answer", m.Host.Devices.NameOf(id)).Try("again when it is online").
+		Says(fault.MachineSilent, m.Host.Devices.NameOf(id))
 }
 
 // serveSelf answers this machine's calls to itself until ctx ends, so that a machine can be backed
@@ -160,7 +161,8 @@ func (m *Member) keepTokenAlive(ctx context.Context, store identity.NodeID, toke
 		if err == nil {
 			lastAnswer = time.Now()
 		} else if time.Since(lastAnswer) > TokenIdleTimeout/2 {
-			giveUp(fault.New(fault.Unavailable, "the store on %s has stopped answering", m.Host.Devices.NameOf(store)).Try("again when it is online"))
+			giveUp(fault.New(fault.Unavailable, "the store on %s has stopped answering", m.Host.Devices.NameOf(store)).Try("again when it is online").
+				Says(fault.MachineSilent, m.Host.Devices.NameOf(store)))
 		}
 	}
 }

@@ -122,7 +122,7 @@ func (p Permit) AuthoriseDeletion(log *trust.Log) (trust.Device, error) {
 	owner, known := log.Device(id)
 	switch {
 	case !p.Author.Admin:
-		return owner, fault.New(fault.Denied, "only an admin can delete backups").Try("ask an admin")
+		return owner, fault.New(fault.Denied, "only an admin can delete backups").Try("ask an admin").Says(fault.NotAdmin)
 	case !valid || !known:
 		return owner, fault.New(fault.NotFound, "the store has no such backup").Try("warren snapshots --all")
 	case !owner.Gone():

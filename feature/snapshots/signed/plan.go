@@ -59,7 +59,7 @@ func CompletePlan(p *snapshotv1.Plan, now time.Time) error {
 	}
 	gap := longestGap(schedule, job.Minute(now))
 	if gap == 0 {
-		return fault.New(fault.Invalid, "the schedule %.40q never comes", p.GetEvery()).Try("one such as \"0 2 * * *\"")
+		return fault.New(fault.Invalid, "the schedule %.40q never comes", p.GetEvery()).Try("one such as \"0 2 * * *\"").Says(fault.NeverDue)
 	}
 
 	if p.GetKeep() == nil {
@@ -87,7 +87,7 @@ func CompletePlan(p *snapshotv1.Plan, now time.Time) error {
 func checkContent(p *snapshotv1.Plan) error {
 	switch {
 	case len(p.GetPaths())+len(p.GetDumps()) == 0:
-		return fault.New(fault.Invalid, "the plan has nothing to back up").Try("--path PATH or --dump NAME=COMMAND")
+		return fault.New(fault.Invalid, "the plan has nothing to back up").Try("--path PATH or --dump NAME=COMMAND").Says(fault.NothingToBackUp)
 	case len(p.GetPaths()) > MaxPaths || len(p.GetExcludes()) > MaxPaths || len(p.GetDumps()) > MaxDumps:
 		return fault.New(fault.Invalid, "a plan has at most %d paths, %d patterns and %d dumps", MaxPaths, MaxPaths, MaxDumps).Try("several plans")
 	case slices.Contains(p.GetExcludes(), ""):
@@ -96,7 +96,7 @@ func checkContent(p *snapshotv1.Plan) error {
 
 	for _, path := range p.GetPaths() {
 		if !IsAbsolute(path) {
-			return fault.New(fault.Invalid, "%.200q is not an absolute path", path).Try(`one such as /srv/data or C:\Users`)
+			return fault.New(fault.Invalid, "%.200q is not an absolute path", path).Try(`one such as /srv/data or C:\Users`).Says(fault.NotAbsolute, path)
 		}
 	}
 

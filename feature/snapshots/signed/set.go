@@ -146,7 +146,8 @@ func (s *Set) StoreFor(plan Plan, machine trust.Device, log *trust.Log, now time
 	case !known:
 		return Store{}, fault.New(fault.NotFound, "the store of plan %q was removed", plan.GetName()).Try("warren snapshots plans set %s --store NAME", plan.GetName())
 	case !MayHold(storeMachine, machine.Customer):
-		return Store{}, fault.New(fault.Denied, "the store of plan %q belongs to another customer than %s", plan.GetName(), machine.Name).Try("a plan with a store of the same customer, or of none")
+		return Store{}, fault.New(fault.Denied, "the store of plan %q belongs to another customer than %s", plan.GetName(), machine.Name).Try("a plan with a store of the same customer, or of none").
+			Says(fault.StoreOfOther, plan.GetStore(), machine.Name)
 	case !IsManaged(storeMachine):
 		return store, fault.New(fault.Unavailable, "%s, which has store %q, was revoked", storeMachine.Name, store.GetName()).Try("warren snapshots stores set %s --on NODE", store.GetName())
 	}

@@ -39,7 +39,7 @@ func (req authorisedRequest) visitEntries(ctx context.Context, paths []string, v
 		for _, snapshot := range req.run.GetSnapshots() {
 			err := r.List(ctx, snapshot.GetId(), paths, func(path string, entry *snapshotv1.Entry) { visit(snapshot.GetId(), path, entry) })
 			if errors.Is(err, restic.ErrFailed) {
-				damageErr = fault.New(fault.Internal, "the backup cannot be read: %w", err).Try(member.DamageHint)
+				damageErr = fault.New(fault.Internal, "the backup cannot be read: %w", err).Try(member.DamageHint).Says(fault.BackupsDamaged, err.Error())
 			} else if err != nil {
 				return err
 			}
@@ -50,9 +50,9 @@ func (req authorisedRequest) visitEntries(ctx context.Context, paths []string, v
 
 func errNotInBackup(path string) error {
 	if strings.ContainsAny(path, "?\ufffd") { // these stand in for bytes that are not UTF-8
-		return fault.New(fault.NotFound, "the backup has no %.200q", path).Try("its folder, if the name is not UTF-8")
+		return fault.New(fault.NotFound, "the backup has no %.200q", path).Try("its folder, if the name is not UTF-8").Says(fault.NotInBackup, path)
 	}
-	return fault.New(fault.NotFound, "the backup has no %.200q", path).Try("another path or time; warren snapshots files lists what it has")
+	return fault.New(fault.NotFound, "the backup has no %.200q", path).Try("another path or time; warren snapshots files lists what it has").Says(fault.NotInBackup, path)
 }
 
 // startAudit records the request in the audit log, and returns a function that records the end of
@@ -159,7 +159,8 @@ func (s *Stores) Admit(ctx context.Context, statement *warrenv1.Statement) (*sna
 	target, known := s.member.Trust().Device(targetID)
 	_, customer, _ := signed.ParseRepositoryName(req.GetRepository())
 	if !known || !signed.IsManaged(target) || !signed.MayHold(target, customer) {
-		return nil, fault.New(fault.Denied, "a backup is restored only to a managed machine of its own customer, or of none").Try("another machine")
+		return nil, fault.New(fault.Denied, "a backup is restored only to a managed machine of its own customer, or of none").Try("another machine").
+			Says(fault.RestoreElsewhere)
 	}
 
 	// Prepare what the target needs to read the backup. Its tunnel is kept open until the session

@@ -139,7 +139,7 @@ func (s *session) writeError(w http.ResponseWriter, err error) {
 }
 
 func (st *store) errFull() error {
-	return fault.New(fault.Conflict, "store %q is full", st.GetName()).Try("make room in %s, or keep fewer backups", st.Location())
+	return fault.New(fault.Conflict, "store %q is full", st.GetName()).Try("make room in %s, or keep fewer backups", st.Location()).Says(fault.StoreFull, st.GetName())
 }
 
 // serveList answers with the files of one kind. The list of locks is always empty.
@@ -248,9 +248,10 @@ func (s *session) reserveQuota(size int64) error {
 	case free < 0:
 		err = s.store.errFull()
 	case quota > 0 && used > quota:
-		err = fault.New(fault.Conflict, "the machine has used up its quota in store %q", s.store.GetName()).Try("%s", hint)
+		err = fault.New(fault.Conflict, "the machine has used up its quota in store %q", s.store.GetName()).Try("%s", hint).Says(fault.StoreFull, s.store.GetName())
 	case quota == 0 && used > free:
-		err = fault.New(fault.Conflict, "store %q is too full: the machine would have more there than is left free", s.store.GetName()).Try("%s", hint)
+		err = fault.New(fault.Conflict, "store %q is too full: the machine would have more there than is left free", s.store.GetName()).Try("%s", hint).
+			Says(fault.StoreFull, s.store.GetName())
 	}
 
 	if err != nil {

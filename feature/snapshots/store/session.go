@@ -128,7 +128,7 @@ func (s *Stores) tryAdmit(sess *session) (admitted bool) {
 	isRestore := sess.rights == readRights
 	if sess.cancelVerification != nil {
 		if isRestore {
-			sess.cancelVerification(fault.New(fault.Conflict, "a restore has interrupted the verification").Try("again when it is done"))
+			sess.cancelVerification(fault.New(fault.Conflict, "a restore has interrupted the verification").Try("again when it is done").Says(fault.StoreBusy))
 		}
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -142,7 +143,8 @@ func errLostMarker(st signed.Store) error {
 
 // errUnusable wraps a failure of the store's disk or bucket in an error for people.
 func (st *store) errUnusable(err error) error {
-	return fault.New(fault.Unavailable, "store %q cannot use %s: %v", st.GetName(), st.Location(), err).Try("again after checking its disk or bucket")
+	return fault.New(fault.Unavailable, "store %q cannot use %s: %v", st.GetName(), st.Location(), err).Try("again after checking its disk or bucket").
+		Says(fault.StoreUnusable, fmt.Sprint(err))
 }
 
 // storeNamed returns a store of this machine, without checking that it works. It sets the store up
@@ -419,7 +421,8 @@ func (s *Stores) prepareStorage(ctx context.Context, draft *snapshotv1.Store, be
 		_, err = storage.Folders(ctx)
 	}
 	if err != nil {
-		return fault.New(fault.Invalid, "%s cannot use %s: %v", s.member.Self().Name, draft.GetDir()+draft.GetBucket(), err).Try("another folder, bucket or key")
+		return fault.New(fault.Invalid, "%s cannot use %s: %v", s.member.Self().Name, draft.GetDir()+draft.GetBucket(), err).Try("another folder, bucket or key").
+			Says(fault.StoreUnusable, err.Error())
 	}
 	return nil
 }

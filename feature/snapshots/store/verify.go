@@ -148,7 +148,7 @@ func (repo repository) lockForVerification(ctx context.Context, wait bool) (_ co
 	}
 
 	cancel(nil)
-	return nil, nil, fault.New(fault.Conflict, "a backup or a restore is using the repository").Try("again when it is done")
+	return nil, nil, fault.New(fault.Conflict, "a backup or a restore is using the repository").Try("again when it is done").Says(fault.StoreBusy)
 }
 
 // failedVerification turns an error into a result. It distinguishes damaged backups from a
@@ -156,7 +156,7 @@ func (repo repository) lockForVerification(ctx context.Context, wait bool) (_ co
 func failedVerification(err error) *snapshotv1.Verification {
 	damaged := errors.Is(err, restic.ErrFailed) || errors.Is(err, restic.ErrSampleDiffers) || errors.Is(err, errMissing)
 	if damaged {
-		err = fault.New(fault.Conflict, "the backups are damaged: %.160s", shortenHashes(err)).Try(member.DamageHint)
+		err = fault.New(fault.Conflict, "the backups are damaged: %.160s", shortenHashes(err)).Try(member.DamageHint).Says(fault.BackupsDamaged, shortenHashes(err))
 	}
 
 	result := &snapshotv1.Verification{Error: member.ErrorText(err), Damaged: damaged}
