@@ -5,6 +5,7 @@ import { App } from "./App";
 import { access, begin } from "./api/bearer";
 import { cache, whoamiQuery } from "./api/queries";
 import { follow } from "./api/watch";
+import { keepFocus } from "./lib/focus";
 import { openSignedIn } from "./lib/newtab";
 import { parseRoute } from "./lib/router";
 import { pageNamed } from "./pages/table";
@@ -58,6 +59,7 @@ openSignedIn();
 keepTabs();
 void begin();
 void follow(cache, new AbortController().signal);
+keepFocus();
 createRoot(root).render(
 	<StrictMode>
 		<QueryClientProvider client={cache}>

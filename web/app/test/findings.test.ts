@@ -87,6 +87,12 @@ describe("the words of an alert", () => {
 			expect(alertWords(alert(name, { defaultRule: true }), de)[0]).toContain("till-1");
 		}
 	});
+	it("advise no command for any default rule", () => {
+		const rules = [...readFileSync("../../programs/telemetry/alert/rule/default.yaml", "utf8").matchAll(/- alert: (\w+)[^]*?action: (.*)/g)];
+		const advice = rules.map(([, name = "", action]) => alertWords(alert(name, { defaultRule: true, action }), en)[1]);
+		expect(advice.length).toBeGreaterThan(50);
+		expect(advice.filter((one) => /\bwarren [a-z]/.test(one ?? ""))).toEqual([]);
+	});
 	it("are the author's where the rule was changed, and turn nothing around", () => {
 		expect(alertWords(alert("DiskFull", { summary: "a\u202eb", action: "call Kim" }), de)).toEqual(["a b", "call Kim"]);
 	});

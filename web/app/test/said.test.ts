@@ -8,7 +8,7 @@ import { problemWords } from "../src/text/problem";
 import { inWords, saidOf } from "../src/text/said";
 
 /** The codes that devices and nodes know, and what stands in each sentence, as their sources have it. */
-const codes = ["session/screen/words/words.go", "node/fault/said.go"].flatMap((file) =>
+const codes = ["session/screen/words/words.go", "node/fault/said.go", "node/fault/refusals.go"].flatMap((file) =>
 	[...readFileSync(`../../${file}`, "utf8").matchAll(/Code = "([a-z0-9-]+)"(?: +\/\/ (.+))?/g)].map((m) => ({
 		code: m[1] as string,
 		args: (m[2]?.split(", ") ?? []).map((_, i) => `<${i}>`),
@@ -22,11 +22,11 @@ describe.each(Object.keys(languages))("what devices and nodes say, in %s", (lang
 	it.each(codes)("$code", ({ code, args }) => {
 		const told = saidOf({ code, args }, t);
 		for (const part of told ?? [""]) {
-			expect(part).toMatch(/[.…]$|^<0>$/);
+			expect(part).toMatch(/[.…]$|^<\d>$/);
 			expect(part).not.toMatch(/undefined|NaN/);
 		}
-		// All that the device names is on the page, but what tells why it is offline.
-		for (const a of code === "device-offline" ? args.slice(0, 1) : args) {
+		// All that the device names is on the page, but what tells why it is offline, and which field a form marks.
+		for (const a of code === "device-offline" ? args.slice(0, 1) : code === "bad-option" ? [] : args) {
 			expect(told?.join(" ")).toContain(a);
 		}
 	});
@@ -73,9 +73,14 @@ describe("a sentence of a device", () => {
 	it("is turned around by nothing in it", () => {
 		expect(saidOf({ code: "no-special", args: ["a\u202eb\u0007c"] }, en)?.[0]).toBe("“a b c” is not a key combination.");
 	});
-	it("says nothing of the command line's flags", () => {
-		expect(toldOf({ message: "m", hint: "--uses 1" }).hint).toBe("");
-		expect(toldOf({ message: "m", hint: "warren doctor" }).hint).toBe("warren doctor");
+	it("says nothing of the command line", () => {
+		for (const hint of ["--uses 1", "again with --secret-file FILE", "warren devices"]) {
+			expect(toldOf({ message: "m", hint }).hint).toBe("");
+		}
+		expect(toldOf({ message: "m", hint: "another name, or warren secrets set x" }).hint).toBe("another name");
+		for (const hint of ["a shorter one", "upgrade warren on till-1"]) {
+			expect(toldOf({ message: "m", hint }).hint).toBe(hint);
+		}
 	});
 	it("comes with an error", () => {
 		expect(toldOf({ kind: "denied", message: "m", said: { code: "no-user", args: ["kim"] } }).said).toEqual({ code: "no-user", args: ["kim"] });

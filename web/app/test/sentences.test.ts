@@ -35,7 +35,7 @@ it("has German for each refusal of a script's parameters", () => {
 });
 
 it("translates only what a node says", () => {
-	const source = sourceOf("fleet/posture", "fleet/inventory", "fleet/patch", "fleet/internal/winpkg", "node/diagnostics", "feature/customers", "fleet/vulnerability", "fleet/script");
+	const source = sourceOf("fleet/posture", "fleet/inventory", "fleet/patch", "fleet/internal/winpkg", "node/diagnostics", "node/directory", "feature/customers", "fleet/vulnerability", "fleet/script");
 	const counted = /^(1|%d) [a-z ]+$/;
 	expect(Object.keys(sentences).filter((format) => !counted.test(format) && !format.split(verbs).every((part) => source.includes(part)))).toEqual([]);
 });

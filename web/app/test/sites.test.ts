@@ -6,6 +6,7 @@ import { SiteSchema } from "../src/gen/site_pb";
 import { stateOf, toneOf } from "../src/lib/state";
 import { healthOf, hostPage, siteOf, withStates } from "../src/site/model";
 import { en } from "../src/text/en";
+import { problems } from "../src/text/en.problem";
 import { problemWords } from "../src/text/problem";
 
 const site = (fields: MessageInitShape<typeof SiteSchema>) => create(SiteSchema, fields);
@@ -30,7 +31,7 @@ test("a trouble shows, and a gateway is missed only where there is something to 
 });
 
 test("a trouble without its arguments does not break the page", () => {
-	for (const code of Object.keys(en.problems)) {
+	for (const code of Object.keys(problems)) {
 		expect(problemWords({ code, args: [], summary: "", hint: "" }, en).join()).not.toContain("undefined");
 	}
 });

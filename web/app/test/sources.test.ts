@@ -1,11 +1,19 @@
+import { readdirSync, readFileSync } from "node:fs";
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, it } from "vitest";
 import { KindSchema, SourceSchema } from "../src/gen/source_pb";
+import { en } from "../src/pages/sources/en";
 import { blank, formOf, intervalsOf, isUsual, requestOf } from "../src/pages/sources/form";
 
 const kind = create(KindSchema, { name: "json", secret: "a token", minEveryMs: 60_000, options: [{ name: "value", list: true }, { name: "timeout" }] });
 
 describe("the form of a source", () => {
+	it("has a label for every option, in both languages", () => {
+		const folder = "../../fleet/source/kinds";
+		const kinds = readdirSync(folder).filter((file) => file.endsWith(".json"));
+		const names = kinds.flatMap((file) => (JSON.parse(readFileSync(`${folder}/${file}`, "utf8")) as { options?: { name: string }[] }).options?.map((o) => o.name) ?? []);
+		expect(Object.keys(en.sources.options).sort()).toEqual([...new Set(names)].sort());
+	});
 	it("gives back what is stored, with its pollers by name", () => {
 		const stored = { name: "shop", kind: "json", target: "http://shop", site: "Paris", customer: "Bakery", tags: ["a", "b"], everyMs: 90_000, options: { value: "a=b\nc=d" } };
 		const members = [{ id: "01", name: "gw", revoked: false }, { id: "02", name: "gw", revoked: true }];

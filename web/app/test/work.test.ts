@@ -80,7 +80,7 @@ test("a job that failed elsewhere is not a device's failed job", () => {
 
 test("a patch job is a sentence, unless that would hide an option", () => {
 	const words = jobTexts.en;
-	expect(titleOf({ summary: "patch apply reboot=never remove-old-kernels=true" }, words)).toBe("Install all updates, remove old kernels, do not reboot");
+	expect(titleOf({ summary: "patch apply --reboot=never --remove-old-kernels" }, words)).toBe("Install all updates, remove old kernels, do not reboot");
 	expect(patchSentence([], { programs: "true", reboot: "never" }, words)).toBe("Install all updates, include Windows programs, do not reboot");
 	expect(patchSentence(["nginx"], { security: "true", hold: "php", reboot: "auto" }, words)).toBe("Install the security updates of nginx, hold back php, reboot if needed");
 	const unusual: Record<string, string>[] = [{ reboot: "never", newer: "x" }, { reboot: "always" }, { reboot: "never", security: "no" }];

@@ -1,8 +1,8 @@
 import type { GrantLine, MatrixCell, MatrixResponse } from "../gen/meaning_pb";
 
-export type Cell = Pick<MatrixCell, "level" | "until" | "others" | "register" | "registerUntil">;
+export type Cell = Pick<MatrixCell, "level" | "until" | "recorded" | "others" | "register" | "registerUntil">;
 
-const empty: Cell = { level: 0, until: 0n, others: [], register: 0, registerUntil: 0n };
+const empty: Cell = { level: 0, until: 0n, recorded: false, others: [], register: 0, registerUntil: 0n };
 
 /** Finds what a technician may do at a customer, or with "" on all machines. */
 export function cellsOf(matrix: MatrixResponse): (technician: string, customer: string) => Cell {

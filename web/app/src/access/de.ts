@@ -23,7 +23,7 @@ export const de: Words = {
 		endedGrants: (n) => `Dabei ${n === 1 ? "entfällt auch eine abgelaufene Regel" : `entfallen auch ${n} abgelaufene Regeln`}`,
 		ownTitle: "Sie verlieren selbst Zugriff",
 		own: "Was wegfällt, steht unter „Nicht mehr erlaubt“. Als Admin können Sie die Richtlinie auch danach noch ändern.",
-		applied: (revision) => `Revision ${revision} gilt`,
+		applied: "Die neue Richtlinie gilt",
 		same: "Keine Änderungen.",
 		sameMeaning: "Der Text ist anders, aber am Zugriff ändert sich nichts.",
 		handsOver: (who: string, machine: string, holders: string, controller: boolean) =>
@@ -34,8 +34,7 @@ export const de: Words = {
 		on: "auf",
 		asUser: "als",
 		conflictTitle: "Jemand anderes hat die Richtlinie geändert",
-		conflict: (author, yours, theirs) =>
-			`Sie haben mit Revision ${yours} begonnen. Inzwischen hat ${author} Revision ${theirs} angewendet. Ihr Entwurf ist gespeichert: Vergleichen Sie ihn mit der neuen Richtlinie, und wenden Sie ihn dann erneut an.`,
+		conflict: (author) => `${author} hat inzwischen eine andere Richtlinie angewendet. Ihr Entwurf ist gespeichert: Vergleichen Sie ihn mit der neuen Richtlinie, und wenden Sie ihn dann erneut an.`,
 		rebase: "Mit der neuen Richtlinie vergleichen",
 		takeTheirs: "Meinen Entwurf verwerfen",
 		src: "Wer",
@@ -72,6 +71,8 @@ export const de: Words = {
 		registers: ["Gesperrt", "Lesen", "Lesen und schreiben"],
 		inCell: ["", "liest das Register", "schreibt im Register"],
 		alsoRegister: ["", "Liest außerdem das ganze Register.", "Schreibt außerdem im ganzen Register."],
+		record: (name) => `Aufzeichnen, was ${name} in Terminals und auf Desktops sieht`,
+		adminRegister: (name) => `Als Admin liest und schreibt ${name} das ganze Register.`,
 		ownEnd: "Es endet zu einer anderen Zeit als die Stufe.",
 		inherited: (level) => `${level}, wie auf allen Geräten`,
 		others: (n) => (n === 1 ? "1 weitere Regel" : `${n} weitere Regeln`),

@@ -23,7 +23,7 @@ export const en = {
 		endedGrants: (n: number) => `This also removes ${n === 1 ? "a grant that has" : `${n} grants that have`} ended`,
 		ownTitle: "You lose access yourself",
 		own: "What you lose is listed under “No longer allowed”. As an admin you can still change the policy afterwards.",
-		applied: (revision: number) => `Revision ${revision} is in force`,
+		applied: "The new policy is in force",
 		same: "No changes.",
 		sameMeaning: "The text is different, but nobody's access changes.",
 		handsOver: (who: string, machine: string, holders: string, controller: boolean) =>
@@ -34,8 +34,7 @@ export const en = {
 		on: "on",
 		asUser: "as",
 		conflictTitle: "Somebody else changed the policy",
-		conflict: (author: string, yours: number, theirs: number) =>
-			`You started from revision ${yours}. Since then, ${author} has applied revision ${theirs}. Your draft is saved: compare it with the new policy, then apply it again.`,
+		conflict: (author: string) => `${author} has applied another policy since you started. Your draft is saved: compare it with the new policy, then apply it again.`,
 		rebase: "Compare with the new policy",
 		takeTheirs: "Discard my draft",
 		src: "Who",
@@ -72,6 +71,8 @@ export const en = {
 		registers: ["Closed", "Read", "Read and write"],
 		inCell: ["", "reads the register", "writes the register"],
 		alsoRegister: ["", "Also reads the whole register.", "Also writes the whole register."],
+		record: (name: string) => `Record the terminals and desktops of ${name}`,
+		adminRegister: (name: string) => `As an admin, ${name} reads and writes the whole register.`,
 		ownEnd: "It has another end than the level.",
 		inherited: (level: string) => `${level}, as on all machines`,
 		others: (n: number) => `${n} other grant${s(n)}`,

@@ -1,9 +1,10 @@
-import { type ReactElement, useState } from "react";
+import { type ReactElement, useEffect, useState } from "react";
 import { api } from "../api/clients";
 import { useCustomerNames } from "../api/customers";
 import { endSilence } from "../api/fleet";
 import { refresh } from "../api/polled";
 import { useShells, useWhoami } from "../api/queries";
+import { useRights } from "../api/rights";
 import type { Alert } from "../gen/alert_pb";
 import { useAct } from "../lib/act";
 import { shortSite } from "../lib/customer";
@@ -18,7 +19,7 @@ import { alertWords, thresholdOf } from "../text/alert";
 import { word } from "../text/word";
 import { Icon } from "../ui/Icon";
 import { More } from "../ui/More";
-import { Badge, Button, Fault, Name, Time } from "../ui/parts";
+import { Badge, Button, Details, Fault, Name, Time } from "../ui/parts";
 import { say } from "../ui/toast";
 import { SilenceDialog } from "./dialogs";
 import { isFiring, isSilenced, machineCount, toneOfSeverity } from "./state";
@@ -47,9 +48,13 @@ export function AlertList({ alerts, here }: { alerts: Alert[]; here?: boolean })
 function Item({ alert: a, here, silence }: { alert: Alert; here?: boolean; silence: () => void }): ReactElement {
 	const t = useText();
 	const w = t.alerts;
-	const { busy, error, run } = useAct();
+	const { busy, error, run, forget } = useAct();
+	// A failure with an unknown outcome is settled once the alert shows it.
+	useEffect(forget, [forget, a.acknowledgedBy, a.silencedBy]);
+	const { writes } = useRights();
+	const mayWrite = [a, ...a.machines].some((m) => (m.node !== "" || a.machines.length === 0) && writes(m.customer));
 	const nameOf = useCustomerNames();
-	const [what, next] = alertWords(a, t);
+	const [what, next, details] = alertWords(a, t);
 	const resolved = a.state === "resolved";
 	const tone = isFiring(a) && !isSilenced(a) ? toneOfSeverity(a.severity) : "off";
 	const acknowledge = async (): Promise<void> => {
@@ -66,6 +71,11 @@ function Item({ alert: a, here, silence }: { alert: Alert; here?: boolean; silen
 				<strong>
 					<bdi>{what}</bdi>
 				</strong>
+				{details && (
+					<Details open>
+						<bdi>{details}</bdi>
+					</Details>
+				)}
 				{!resolved && (
 					<p className="dim small">
 						<bdi>{next}</bdi>
@@ -82,17 +92,17 @@ function Item({ alert: a, here, silence }: { alert: Alert; here?: boolean; silen
 				{error !== null && <Fault error={error} />}
 			</div>
 			<span className="bar">
-				{isFiring(a) && a.acknowledgedBy === "" && (
+				{mayWrite && isFiring(a) && a.acknowledgedBy === "" && (
 					<Button slim disabled={busy} onClick={() => void run(acknowledge)}>
 						{w.acknowledge}
 					</Button>
 				)}
-				{isFiring(a) && (
+				{mayWrite && isFiring(a) && (
 					<Button slim disabled={busy} onClick={() => void run(async () => (await import("../api/tickets")).openTicket({ alert: a.id }))}>
 						{w.ticket}
 					</Button>
 				)}
-				{!resolved && !isSilenced(a) && (
+				{mayWrite && !resolved && !isSilenced(a) && (
 					<Button slim onClick={silence}>
 						{w.silence}
 					</Button>

@@ -7,14 +7,19 @@ import { Empty, Note } from "../ui/parts";
 import { caveatOf } from "./coverage";
 import { doubtOf } from "./state";
 
-/** Why a list of alerts may be incomplete. */
-export function Caveats(): ReactElement {
+/** Which machines and rules a list of alerts leaves out. */
+export function CoverageNote(): ReactElement | null {
+	const next = caveatOf(useCoverageOf(useCustomer()), useText())?.next;
+	return next ? <Note>{next}</Note> : null;
+}
+
+/** Why a list of alerts may be incomplete. A phone has the lasting reasons below the list. */
+export function Caveats({ withoutCoverage }: { withoutCoverage?: boolean }): ReactElement {
 	const t = useText();
 	const alerts = useAlerts();
-	const caveat = caveatOf(useCoverageOf(useCustomer()), t);
 	return (
 		<>
-			{caveat?.next && <Note>{caveat.next}</Note>}
+			{!withoutCoverage && <CoverageNote />}
 			{[...(alerts.data?.problems ?? []), ...(doubtOf(alerts) === "overdue" ? [t.fleet.overdue] : [])].map((problem) => (
 				<Note key={problem} tone="warn">
 					<bdi>{problem}</bdi>

@@ -11,11 +11,11 @@ export interface Coverage {
 	switchedOff?: Adjustment[];
 }
 
-/** Any verb but ping lets a technician read a machine. Private machines and clients have no alerts. Of the devices without an agent, only readable ones are listed. */
+/** Any verb but ping lets a technician read a machine, and so do a mandate and a grant of "monitor". Private machines and clients have no alerts. Of the devices without an agent, only readable ones are listed. */
 export function coverageOf(devices: Device[], places: { device: string; verbs: string[] }[], deviceSetSources = 0): Coverage {
 	const granted = new Set(places.filter((p) => p.verbs.some((v) => v !== "ping")).map((p) => p.device));
 	const monitored = devices.filter((d) => !d.revoked && d.ownership !== "byod" && d.role !== "client");
-	const hidden = new Set(monitored.filter((d) => !granted.has(d.id) && !isAgentless(d)).map((d) => d.id));
+	const hidden = new Set(monitored.filter((d) => !granted.has(d.id) && !d.monitored && !isAgentless(d)).map((d) => d.id));
 	return { readable: monitored.length - hidden.size + deviceSetSources, hidden };
 }
 

@@ -19,6 +19,7 @@ import { UserService } from "../gen/users_pb";
 import { askToUnlock, isLocked } from "../lib/unlock";
 import { currentBearer, noteRefusal } from "./bearer";
 import { problemOf } from "./fault";
+import { noteOutcome } from "./outcome";
 
 const authorize: Interceptor = (next) => async (req) => {
 	req.header.set("Authorization", `Bearer ${currentBearer()}`);
@@ -48,7 +49,7 @@ function browserTransport(): Transport {
 		useBinaryFormat: true,
 		// Some answers are a controller's, which must not send the call and its bearer on to another procedure.
 		fetch: (input, init) => fetch(input, { ...init, redirect: "error" }),
-		interceptors: [unlock, authorize],
+		interceptors: [noteOutcome, unlock, authorize],
 	});
 }
 

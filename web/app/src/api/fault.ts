@@ -4,9 +4,13 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { FaultSchema } from "../gen/fault_pb";
 import type { Said } from "../text/said";
 
+/** What a call that has failed did to the thing that it was to change. */
+export type Outcome = "unchanged" | "partial" | "unknown";
+
 /** What a person needs to know of an error. */
 export interface Problem {
 	kind: string;
+	/** The node's own words, in English. */
 	message: string;
 	/** Ready to follow "try: "; empty where nothing helps. */
 	hint: string;
@@ -18,6 +22,10 @@ export interface Problem {
 	id: string;
 	/** Message and hint, for the page's language. */
 	said?: Said | undefined;
+	/** The message is the page's own, and in its language. */
+	isOwn?: boolean;
+	/** Missing where nothing was to be changed. */
+	outcome?: Outcome | undefined;
 }
 
 /** An error that the node told in another way than a call's. */
@@ -27,8 +35,19 @@ export class Told extends Error {
 	}
 }
 
-/** A flag helps on the command line only. */
-const hintOf = (hint = ""): string => (hint.startsWith("--") ? "" : hint);
+/** An error in the page's own words. */
+export const refusal = (message: string): Told => new Told({ kind: "invalid", message, hint: "", id: "", isOwn: true });
+
+/** The outcomes of errors, which api/outcome.ts notes. */
+export const outcomes = new WeakMap<object, Outcome>();
+
+const command = /(?:^|\s)--[a-z]|\bwarren (?!on |as )[a-z]/;
+
+/** The parts of a hint that name no flag and no command, since those help on the command line only. */
+export const hintOf = (hint = ""): string => (command.test(hint) ? hint.split(/, or |; (?:or )?/).filter((part) => !command.test(part)).join(", or ") : hint);
+
+/** The ID of the problem that the node itself cannot be reached. */
+export const noNode = "unavailable/no-node";
 
 export function problemOf(e: unknown): Problem {
 	if (e instanceof Told) {
@@ -36,11 +55,13 @@ export function problemOf(e: unknown): Problem {
 	}
 	if (e instanceof ConnectError) {
 		const fault = e.findDetails(FaultSchema)[0];
+		const common = { message: e.rawMessage, outcome: outcomes.get(e) };
 		if (fault !== undefined) {
-			return { kind: fault.kind, message: e.rawMessage, hint: hintOf(fault.hint), id: idOf(fault), said: fault.said };
+			return { ...common, kind: fault.kind, hint: hintOf(fault.hint), id: idOf(fault), said: fault.said };
 		}
+		// fetch fails with a TypeError where nobody listens, which Connect calls Unknown.
 		const kind = kindOf(e.code);
-		return { kind, message: e.rawMessage, hint: "", id: `${kind}/${Code[e.code] ?? e.code}` };
+		return { ...common, kind, hint: "", id: e.code === Code.Unknown ? noNode : `${kind}/${Code[e.code] ?? e.code}` };
 	}
 	return { kind: "internal", message: e instanceof Error ? e.message : String(e), hint: "", id: "internal/page" };
 }
@@ -101,9 +122,9 @@ function kindOf(code: Code): string {
 		case Code.Unavailable:
 		case Code.DeadlineExceeded:
 		case Code.Canceled:
+		case Code.Unknown:
 			return "unavailable";
 		default:
-			// fetch fails with TypeError where nobody listens; Connect says Unknown.
-			return code === Code.Unknown ? "unavailable" : "internal";
+			return "internal";
 	}
 }

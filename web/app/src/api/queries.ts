@@ -41,6 +41,8 @@ export const useStatus = (enabled = true): UseQueryResult<StatusResponse> =>
 export const devicesQuery = queryOptions({
 	queryKey: ["devices"],
 	queryFn: async ({ signal }) => (await api.node.devices({}, { signal })).devices,
+	// Watch does not tell of the machines whose state only a controller sees.
+	refetchInterval: ({ state }) => Boolean(state.data?.some((d) => d.monitored)) && 15_000,
 });
 
 export const useDevices = (): UseQueryResult<Device[]> => useQuery(devicesQuery);

@@ -21,3 +21,6 @@ export function useSources(host = ""): Polled<SourceStatus[]> {
 	const answer = usePolled(["agentless", "sources", host], async (call) => (await sourceService.list({ host }, call)).sources, { every: (sources) => (sources.some((s) => s.devices !== 1) ? 5000 : 15_000) });
 	return answer.error === undefined ? answer : { ...answer, data: answer.data?.map((s) => ({ ...s, state: "unknown", reason: "", poller: "" })) };
 }
+
+/** The customer whose managers may change a source, or "" if only admins may. */
+export const delegatedTo = (s: SourceStatus | undefined): string => (s?.source?.delegated ? s.source.customer : "");

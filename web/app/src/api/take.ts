@@ -5,7 +5,7 @@ import type { Device, Peer } from "../gen/local_pb";
 /** Brings one message of the node into what is shown. */
 export function take(cache: QueryClient, message: WatchResponse): void {
 	if (message.devices.length > 0 || message.gone.length > 0) {
-		cache.setQueryData<Device[]>(["devices"], (old) => old && patched(old, message.devices, message.gone));
+		cache.setQueryData<Device[]>(["devices"], (old) => old && patched(old, keepMonitored(old, message.devices), message.gone));
 	}
 	if (message.peers.length > 0) {
 		cache.setQueryData<Peer[]>(["peers"], (old) => old && patched(old, message.peers, []));
@@ -26,6 +26,16 @@ export function take(cache: QueryClient, message: WatchResponse): void {
 		// Among thousands something changes all the time, so an answer that is on its way is awaited.
 		void cache.invalidateQueries({ queryKey: ["fleet", "deviceSets"] }, { cancelRefetch: false });
 	}
+}
+
+/** Only the list has the state that the controllers see of a machine which this one may not meet. */
+function keepMonitored(old: Device[], rows: Device[]): Device[] {
+	const monitored = new Map(old.flatMap((d) => (d.monitored ? [[d.id, d]] : [])));
+	return rows.map((row) => {
+		const before = monitored.get(row.id);
+		const seen = row.state === "no-access" ? before : row;
+		return before && seen && before.customer === row.customer ? { ...row, monitored: true, state: seen.state, online: seen.online } : row;
+	});
 }
 
 /** Rows take the place of those with the same id; new ones go to the end. */

@@ -2,6 +2,7 @@ import { isAgentless } from "../agentless/model";
 import type { QueryResponse } from "../gen/query_pb";
 import type { Unit } from "../lib/units";
 import type { Text } from "../text";
+import { word } from "../text/word";
 import { lengths, type Period, shortest, showsPeaks } from "./period";
 
 /** One chart, and the series (without "warren_") that it draws. */
@@ -11,7 +12,7 @@ export interface Panel {
 	metrics: (keyof Text["charts"]["metrics"])[];
 	/** How a comparison makes one line of a machine's metrics: the first alone, unless they add up. */
 	adds?: boolean;
-	/** The label that tells a device's lines apart, unless that is "mount". Comparisons leave such a chart out. */
+	/** The label that tells a device's lines apart, unless that is "mount". A comparison shows the highest of them, or the lowest. */
 	by?: string;
 	/** A matcher that narrows the series. */
 	only?: string;
@@ -51,7 +52,8 @@ export const polledPanels: Panel[] = [
 
 /** The charts that these devices can have readings for. */
 export function panelsFor(machines: Machine[]): Panel[] {
-	const polled = machines.some(isAgentless) ? polledPanels.filter((p) => machines.length === 1 || p.by === undefined) : [];
+	// The phases and the values of several devices have no common unit.
+	const polled = machines.some(isAgentless) ? polledPanels.filter((p) => machines.length === 1 || !["phases", "values"].includes(p.name)) : [];
 	return machines.every(isAgentless) ? [...polled, ...named("cpu", "memory", "space", "network", "disk")] : [...panels, ...polled];
 }
 
@@ -63,10 +65,13 @@ const named = (...names: Panel["name"][]): Panel[] => [...panels, ...polledPanel
 export const vmPanels = named("cpu", "memory", "network", "disk", "availability");
 
 /** A chart for each of these values of a sensor, since their units differ. */
-export function sensorPanels(values: [name: string, unit: string][]): Panel[] {
-	const own = values.map(([name, unit]): Panel => ({ name: "values", unit: "value", metrics: ["sensor_value"], only: matcher("name", name), title: unit === "" ? name : `${name} (${unit})` }));
-	return [...own, ...named("battery", "availability")];
-}
+export const valuePanels = (values: [name: string, unit: string][]): Panel[] =>
+	values.map(([name, unit]) => ({ name: "values", unit: "value", metrics: ["sensor_value"], only: matcher("name", name), title: unit === "" ? name : `${name} (${unit})` }));
+
+export const sensorPanels = (values: [name: string, unit: string][]): Panel[] => [...valuePanels(values), ...named("battery", "availability")];
+
+/** Whether a sensor's value is about the sensor itself, and not about what it measures. */
+export const isIncidental = (name: string): boolean => /^(battery|linkquality|rssi)/i.test(name);
 
 /** The charts of one port. */
 export function portPanels(port: string): Panel[] {
@@ -114,7 +119,7 @@ export function expressionsOf(panel: Panel, machines: Machine[], period: Period)
 	if (machines.length === 1) {
 		return each.map((e) => `max by (${panel.by ?? "mount"}) (${e})`);
 	}
-	return [(panel.adds ? each : each.slice(0, 1)).map((e) => `max by (node) (${e})`).join(" + ")];
+	return [(panel.adds ? each : each.slice(0, 1)).map((e) => `${panel.low && panel.by ? "min" : "max"} by (node) (${e})`).join(" + ")];
 }
 
 export interface Line {
@@ -150,7 +155,8 @@ export function plotsOf(answer: QueryResponse, shown: Panel[], machines: Machine
 			const series = results.shift();
 			return machines.map((d, i) => line(i, d.name, series?.find((s) => s.labels.node === d.id)?.values));
 		}
-		const all = panel.metrics.flatMap((m) => results.shift()?.map((s) => line(0, s.labels[panel.by ?? "mount"] ?? t.charts.metrics[m], s.values)) ?? []);
+		const labelOf = (label: string | undefined): string | undefined => (label && panel.by === "phase" ? word(t.charts.phases, label) : label);
+		const all = panel.metrics.flatMap((m) => results.shift()?.map((s) => line(0, labelOf(s.labels[panel.by ?? "mount"]) ?? t.charts.metrics[m], s.values)) ?? []);
 		const highest = all.toSorted((a, b) => ((lastOf(b) ?? 0) - (lastOf(a) ?? 0)) * (panel.low ? -1 : 1)).slice(0, mostLines);
 		return all.filter((l) => highest.includes(l));
 	};

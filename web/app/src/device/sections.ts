@@ -1,4 +1,5 @@
 import type { Inventory } from "../gen/inventory_pb";
+import { finder } from "../lib/filter";
 import type { Language } from "../lib/settings";
 import { dayAndMinute, dayOf } from "../lib/time";
 import { figure } from "../lib/units";
@@ -26,13 +27,13 @@ export function sectionsOf(i: Inventory, filter: string, t: Text, language: Lang
 	const { name, state, address } = t.common;
 	const size = (n: bigint): string => figure(n, "bytes", t.common.decimal);
 	const when = (ms: bigint): string => dayAndMinute(Number(ms), language);
-	const wanted = filter.trim().toLowerCase();
+	const has = finder(filter);
 	const section = <T>(of: Section["name"], headers: string[], list: T[] | undefined, cells: (x: T) => string[], marked?: (x: T) => boolean): Section => ({
 		name: of,
 		headers,
 		rows: (list ?? [])
 			.map((x) => ({ cells: cells(x).map((c) => c.trim()), marked: marked?.(x) ?? false }))
-			.filter((r) => r.cells.some((c) => c.toLowerCase().includes(wanted)))
+			.filter((r) => has(r.cells.join("\n")))
 			.sort((a, b) => Number(b.marked) - Number(a.marked)),
 	});
 	return [

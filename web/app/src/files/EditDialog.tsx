@@ -1,5 +1,6 @@
 import { base64Decode } from "@bufbuild/protobuf/wire";
 import { type ReactElement, useEffect, useState } from "react";
+import { refusal } from "../api/fault";
 import { Editor } from "../editor/Editor";
 import { useAct } from "../lib/act";
 import { download as saveHere } from "../lib/download";
@@ -10,7 +11,7 @@ import { say } from "../ui/toast";
 import { decodeText, encodeText, type Format, unstorable } from "./encoding";
 import { display, join } from "./path";
 import type { Remote } from "./remote";
-import { type Access, codeOf, invalid } from "./socket";
+import { type Access, codeOf } from "./socket";
 import { download } from "./transfer";
 
 /** remotefs.MaxEdit, in MiB. */
@@ -63,11 +64,11 @@ export default function EditDialog({ remote, folder, name, close }: { remote: Re
 	const save = async ({ text, format, version, access }: Draft, recreate = false): Promise<void> => {
 		const odd = unstorable(text, format);
 		if (odd !== undefined) {
-			throw invalid(t.files.unstorable(odd, format.encoding));
+			throw refusal(t.files.unstorable(odd, format.encoding));
 		}
 		const content = encodeText(text, format);
 		if (content.length > maxEdit * 2 ** 20) {
-			throw invalid(t.files.tooLong(maxEdit));
+			throw refusal(t.files.tooLong(maxEdit));
 		}
 		await (recreate ? remote.call("recreate", { path, access }, { content }) : remote.call("save", { path, version }, { content }));
 		say(t.files.saved(display(name)));

@@ -1,6 +1,7 @@
 import { DropdownMenu } from "radix-ui";
-import { createContext, type KeyboardEvent, type ReactElement, use, useCallback, useMemo, useRef, useState } from "react";
+import { createContext, type KeyboardEvent, type ReactElement, use, useMemo, useRef, useState } from "react";
 import { useWindows } from "../api/queries";
+import { finder } from "../lib/filter";
 import { useNarrow } from "../lib/narrow";
 import { useLanguage } from "../lib/settings";
 import { bytes, whenMs } from "../lib/time";
@@ -43,7 +44,10 @@ export function Listing(props: Props): ReactElement {
 			.toSorted((a, b) => Number(b.kind === "folder") - Number(a.kind === "folder") || compare(a.name, b.name))
 			.map((e, rank): Row => ({ ...e, id: `/${e.name}`, label: display(e.name), rank })); // a bare "__proto__" is no safe key
 	}, [entries, language]);
-	const keep = useCallback((row: Row) => row.label.toLowerCase().includes(filter.toLowerCase()), [filter]);
+	const keep = useMemo(() => {
+		const has = finder(filter);
+		return (row: Row) => has(row.label);
+	}, [filter]);
 	// Windows has access lists, of which a Unix mode tells nothing.
 	const windows = useWindows([props.remote.device]);
 	const columns = useMemo(

@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { type ReactElement, useEffect, useRef, useState } from "react";
 import { problemOf } from "../api/fault";
 import type { Device } from "../gen/local_pb";
+import { isFocusIdle } from "../lib/focus";
 import { later } from "../lib/later";
 import { go, useRoute } from "../lib/router";
 import { useStore } from "../lib/store";
@@ -87,7 +88,7 @@ function Folder(props: { remote: Remote; folder: string; user: string; changeUse
 		// The table draws its rows only once it has measured itself.
 		const frame = requestAnimationFrame(() => {
 			const find = (selector: string) => head.current?.parentElement?.querySelector<HTMLElement>(selector);
-			if (list.data !== undefined && document.activeElement === document.body) {
+			if (list.data !== undefined && isFocusIdle()) {
 				(find("[data-row] a") ?? find("[aria-current]"))?.focus({ preventScroll: true });
 			}
 		});

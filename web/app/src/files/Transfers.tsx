@@ -5,6 +5,7 @@ import { useStore } from "../lib/store";
 import { lasted } from "../lib/time";
 import { figure } from "../lib/units";
 import { type Text, useText } from "../text";
+import { errorLine } from "../text/error";
 import { inWords } from "../text/said";
 import { Dialog } from "../ui/Dialog";
 import { Icon } from "../ui/Icon";
@@ -106,7 +107,7 @@ function LeftOutList({ entries, open }: { entries: LeftOut[]; open: boolean }): 
 		if (error === undefined) {
 			return t.files.keptOnDevice;
 		}
-		return error instanceof DOMException ? t.files.unreadable : inWords(problemOf(error).said, problemOf(error).message, t);
+		return error instanceof DOMException ? t.files.unreadable : inWords(problemOf(error).said, errorLine(problemOf(error), t), t);
 	};
 	return (
 		<details className="more small" open={open}>

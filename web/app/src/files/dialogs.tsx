@@ -1,4 +1,5 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
+import { refusal } from "../api/fault";
 import { go } from "../lib/router";
 import { useText } from "../text";
 import { Confirm } from "../ui/Dialog";
@@ -7,7 +8,7 @@ import { TextField } from "../ui/parts";
 import { UserField } from "../ui/UserField";
 import { display, editable, encode, isName, join } from "./path";
 import { folderHref, type Remote } from "./remote";
-import { type Entry, invalid } from "./socket";
+import { type Entry } from "./socket";
 import { summary } from "./Transfers";
 
 interface Props {
@@ -22,7 +23,7 @@ export function NameDialog({ remote, folder, close, entry }: Props & { entry?: E
 	const [name, setName] = useState(editable(entry?.name ?? ""));
 	const submit = async (): Promise<void> => {
 		if (!isName(name)) {
-			throw invalid(t.files.badName);
+			throw refusal(t.files.badName);
 		}
 		const to = join(folder, encode(name));
 		if (entry === undefined) {

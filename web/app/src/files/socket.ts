@@ -60,7 +60,6 @@ interface Message {
 export const codeOf = (e: unknown): string | undefined => problemOf(e).said?.code;
 
 /** An error that the page finds itself. */
-export const invalid = (message: string): Told => new Told(toldOf({ kind: "invalid", message }));
 
 /** One files session: a WebSocket with the subprotocol warren.files.v1. */
 export class FileSocket {

@@ -1,6 +1,6 @@
 import { type ReactElement, useState } from "react";
 import { api } from "../api/clients";
-import { problemOf, Told } from "../api/fault";
+import { problemOf, refusal } from "../api/fault";
 import type { Device } from "../gen/local_pb";
 import { download } from "../lib/download";
 import { useText } from "../text";
@@ -24,7 +24,7 @@ export function RdpButton({ device, slim, disabled }: { device: Pick<Device, "id
 		} catch (error) {
 			const problem = problemOf(error);
 			const isOff = problem.said?.code === "port-closed";
-			complain(isOff ? new Told({ kind: problem.kind, id: problem.id, message: t.webPage.rdpOff(device.name), hint: "" }) : error);
+			complain(isOff ? refusal(t.webPage.rdpOff(device.name)) : error);
 		} finally {
 			setBusy(false);
 		}

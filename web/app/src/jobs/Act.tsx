@@ -11,13 +11,18 @@ import { WakeDialog } from "./WakeDialog";
 const kinds: Kind[] = ["command", "script", "service", "patch", "install", "uninstall", "reboot", "shutdown"];
 
 /** What can be done on machines, which are given by their ids. Without any, the dialogs ask for them. A reason is filled in. */
-export default function Act({ devices, reason, slim, main }: { devices?: string[]; reason?: string; slim?: boolean; main?: boolean }): ReactElement {
+export default function Act({ devices, reason, slim, main }: { devices?: string[]; reason?: string; slim?: boolean; main?: boolean }): ReactElement | null {
 	const w = useJobText();
 	const runnable = useRunnable();
+	const admin = useWhoami().data?.admin;
 	const denied = runnable !== undefined && (devices === undefined ? runnable.size === 0 : !devices.some((id) => runnable.has(id)));
 	const [dialog, open] = useTask();
 	const [waking, setWaking] = useState(false);
 	const items = useOffers(devices).map(({ label, task }) => ({ label, act: () => open({ ...task, form: { ...task.form, reason: reason ?? "" } }) }));
+	// An admin is told what is missing, and can change it.
+	if (!admin && (denied || runnable === undefined)) {
+		return null;
+	}
 	return (
 		<>
 			<Menu items={devices ? [...items, { label: w.wake.title, act: () => setWaking(true) }] : items} denied={denied ? (devices ? w.noGrantHere : w.noGrant) : undefined}>

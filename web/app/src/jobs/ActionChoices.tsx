@@ -3,6 +3,7 @@ import { useScripts } from "../api/scripts";
 import type { Device } from "../gen/local_pb";
 import type { LibraryScript } from "../gen/script_pb";
 import { customerCode } from "../lib/customer";
+import { finder } from "../lib/filter";
 import { useJobText } from "../text/jobs";
 import { type Choice, ChoiceDialog, ChoiceList } from "../ui/Choices";
 import { useOffers } from "./Act";
@@ -24,7 +25,7 @@ export default function ActionChoices({ device, close }: { device: Device; close
 			.toSorted((a, b) => Number(a.starter) - Number(b.starter))
 			.map((library): Choice => ({ id: `script-${library.name}`, label: library.name, hint: w.script, icon: "file", run: () => setTask({ selector, form: { kind: "script", library } }) })),
 	];
-	const found = choices.filter((c) => c.label.toLowerCase().includes(text.trim().toLowerCase()));
+	const found = choices.filter((c) => finder(text)(c.label));
 	const title = w.actionsOn(device.name);
 	return (
 		<>

@@ -129,7 +129,7 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 		>
 			{shown ? (
 				<>
-					<Targets preview={shown.preview} waits={form.whenOnline || form.continuous || form.kind === "update" || isWatching(form)} later={form.when !== "now"} />
+					<Targets preview={shown.preview} standing={shown.spec.continuous} waits={form.whenOnline || form.continuous || form.kind === "update" || isWatching(form)} later={form.when !== "now"} />
 					<Others customer={customer} preview={shown.preview} />
 					{stops > 0 && (
 						<Note tone="warn">

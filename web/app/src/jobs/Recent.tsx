@@ -4,6 +4,7 @@ import type { Alert } from "../gen/alert_pb";
 import { href, hrefWith } from "../lib/router";
 import { useJobText } from "../text/jobs";
 import { Answer } from "../ui/Answer";
+import { NodeText } from "../ui/NodeText";
 import { Card, Name, Time } from "../ui/parts";
 import { JobBadge, StateBadge } from "./parts";
 import { stateWord, titleOf } from "./state";
@@ -39,7 +40,7 @@ export function RecentJobs({ device }: { device: string }): ReactElement {
 								})}
 							</ul>
 						)}
-						{list.warning !== "" && <footer>{outage ? w.outage : <bdi>{list.warning}</bdi>}</footer>}
+						{list.warning !== "" && <footer>{outage ? w.outage : <NodeText text={list.warning} />}</footer>}
 					</>
 				)}
 			</Answer>

@@ -2,6 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import { createClient } from "@connectrpc/connect";
 import { type ReactElement, useState } from "react";
 import { transport } from "../api/clients";
+import { Told } from "../api/fault";
 import { ControllersService } from "../gen/controllers_pb";
 import { WorkSchema } from "../gen/manifest_pb";
 import { ReleaseService } from "../gen/release_pb";
@@ -27,7 +28,7 @@ async function upload(controller: string, sha256: string, content: Uint8Array, p
 		progress(Number(offset) / content.length);
 		({ stored } = await packages.write({ controller, sha256, size, offset, data: content.subarray(Number(offset), Number(offset) + part) }));
 		if (stored <= offset) {
-			throw new Error("the controller did not keep what it was sent");
+			throw new Told({ kind: "unavailable", message: "the controller did not keep what it was sent", hint: "", id: "unavailable/upload", said: { code: "controller-disk", args: [] } });
 		}
 	}
 }

@@ -7,8 +7,8 @@ import { Name, Note } from "../ui/parts";
 import { answersOf } from "./answers";
 import { Machines } from "./parts";
 
-/** Where a job would run, and where not. waits: also on machines that come back. later: not at once. */
-export function Targets({ preview, waits, later }: { preview: PreviewResponse; waits?: boolean; later?: boolean }): ReactElement {
+/** Where a job would run, and where not. waits: also on machines that come back. later: not at once. standing: also on devices that come later. */
+export function Targets({ preview, waits, later, standing }: { preview: PreviewResponse; waits?: boolean; later?: boolean; standing: boolean }): ReactElement {
 	const w = useJobText();
 	const names = (state: State): string[] => preview.targets.filter((r) => r.state === state).map((r) => r.device);
 	const [ready, offline] = [names(State.QUEUED), names(State.OFFLINE)];
@@ -45,7 +45,7 @@ export function Targets({ preview, waits, later }: { preview: PreviewResponse; w
 			))}
 			{denied.length > 5 && <Note tone="warn">{w.deniedMore(denied.slice(5).reduce((n, a) => n + a.machines.length, 0))}</Note>}
 			{preview.leftOut > 0 && <Note tone="warn">{w.leftOut(preview.leftOut)}</Note>}
-			{preview.needsApproval && <Note>{w.needsApproval}</Note>}
+			{preview.needsApproval && <Note>{standing ? w.standingNeedsApproval : w.needsApproval}</Note>}
 		</div>
 	);
 }

@@ -1,6 +1,7 @@
 import { createClient } from "@connectrpc/connect";
 import { type ReactElement, useEffect, useState } from "react";
 import { transport } from "../api/clients";
+import { hintOf } from "../api/fault";
 import { useOutage } from "../api/jobs";
 import { refresh } from "../api/polled";
 import { type WakeResult, WakeService, WakeState } from "../gen/wake_pb";
@@ -61,9 +62,9 @@ export function WakeDialog({ selector, close }: { selector: string[]; close: () 
 								</strong>
 								<Machines names={[first, ...others].map((r) => r.device)} />
 								<bdi className="sentence">{text(first.reason)}</bdi>
-								{first.hint !== "" && (
+								{hintOf(first.hint) !== "" && (
 									<div>
-										{t.common.try} <code>{text(first.hint)}</code>
+										{t.common.try} {text(hintOf(first.hint))}
 									</div>
 								)}
 							</Note>

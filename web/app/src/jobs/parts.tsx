@@ -9,6 +9,7 @@ import { joinArguments } from "../scripts/arguments";
 import { useText } from "../text";
 import { type JobText, useJobText } from "../text/jobs";
 import { type Fact, Facts } from "../ui/Facts";
+import { NodeText } from "../ui/NodeText";
 import { Badge, Button, Name, Note } from "../ui/parts";
 import { Waiting } from "../ui/Waiting";
 import { visible } from "./answers";
@@ -37,7 +38,7 @@ export function Caveats({ outage }: { outage?: string }): ReactElement {
 export const Warning = ({ text }: { text: string | undefined }): ReactElement | null =>
 	text ? (
 		<Note tone="warn">
-			<bdi>{text}</bdi>
+			<NodeText text={text} />
 		</Note>
 	) : null;
 
@@ -121,7 +122,7 @@ function workText({ what }: Work, w: JobText): string {
 }
 
 /** When a job runs, in a few words; empty for one that runs at once. */
-export function whenText(terms: JobTerms | undefined, w: JobText): string {
+export function whenText(terms: Pick<JobTerms, "schedule" | "trigger" | "check"> | undefined, w: JobText): string {
 	const { schedule: s, trigger, check } = terms ?? {};
 	const timed = s && s.at + s.every + s.window !== "";
 	return [

@@ -47,8 +47,9 @@ export function patchSentence(names: string[], options: Record<string, string>, 
 /** patchSentence for a job's summary, unless that is quoted or cut. */
 function patchTitle(summary: string, w: Pick<JobText, "patchWords">): string | undefined {
 	const words = /^patch apply ([\w=,+:. -]+)$/.exec(summary)?.[1]?.split(" ");
-	const options = words?.filter((word) => word.includes("=")).map((word) => word.split(/=(.*)/, 2)) ?? [];
-	return words && patchSentence(words.filter((word) => !word.includes("=")), Object.fromEntries(options), w);
+	const isFlag = (word: string): boolean => word.startsWith("--");
+	const options = words?.filter(isFlag).map((flag) => `${flag.slice(2)}${flag.includes("=") ? "" : "=true"}`.split(/=(.*)/, 2)) ?? [];
+	return words && patchSentence(words.filter((word) => !isFlag(word)), Object.fromEntries(options), w);
 }
 
 /** A job's name, else its work; a line for the shell as it was typed. */

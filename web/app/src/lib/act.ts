@@ -1,5 +1,6 @@
 import { useCallback, useState } from "react";
-import { problemOf } from "../api/fault";
+import { outcomes, problemOf } from "../api/fault";
+import { changeCount } from "../api/outcome";
 import { cache } from "../api/queries";
 
 /** Something done at a click: whether it is under way, and how it failed. */
@@ -12,8 +13,16 @@ export interface Act {
 	forget: () => void;
 }
 
-/** The refusals of a change that somebody else's has overtaken. What the page shows is then out of date. */
-const overtaken = ["changed-meanwhile", "removed-meanwhile", "exists-already"];
+/** The refusals of a change that somebody else's has overtaken. */
+const overtaken = ["changed-meanwhile", "removed-meanwhile", "exists-already", "changed-since-shown", "done-already", "gone", "not-waiting", "proposal-decided", "alert-over"];
+
+/** Asks anew for everything if an error means that what the page shows may be out of date. */
+export function refreshAfter(error: unknown): void {
+	const { said, outcome = "unchanged" } = problemOf(error);
+	if (outcome !== "unchanged" || overtaken.includes(said?.code ?? "")) {
+		void cache.invalidateQueries();
+	}
+}
 
 let latest = Promise.resolve(true);
 
@@ -25,14 +34,16 @@ export function useAct(): Act {
 	const [error, setError] = useState<unknown>(null);
 	const run = useCallback(async (what: () => Promise<unknown>): Promise<void> => {
 		const attempt = async (): Promise<boolean> => {
+			const changesBefore = changeCount();
 			try {
 				await what();
 				return true;
 			} catch (failed) {
-				setError(failed);
-				if (overtaken.includes(problemOf(failed).said?.code ?? "")) {
-					void cache.invalidateQueries();
+				if (failed instanceof Error && changeCount() > changesBefore && outcomes.get(failed) !== "unknown") {
+					outcomes.set(failed, "partial"); // an earlier call of this act has succeeded
 				}
+				setError(failed);
+				refreshAfter(failed);
 				return false;
 			} finally {
 				setBusy(false);

@@ -12,6 +12,8 @@ export interface Past {
 	user: string;
 	/** Why it ended, was refused, or what happened in it. */
 	cause: string;
+	/** The record by which an admin has ended it. */
+	endedBy?: AuditRecord;
 	/** The ID of its recording, if it has one. */
 	recording: string | undefined;
 }
@@ -43,7 +45,11 @@ export function pastSessions(records: readonly AuditRecord[]): Past[] {
 		by.set(id, past);
 		past.verb ||= value("verb");
 		past.user ||= value("os_user");
-		past.cause = value("cause").replace(mark, "") || past.cause;
+		if (value("cause").startsWith("ended the session of ")) {
+			past.endedBy = r;
+		} else {
+			past.cause = value("cause").replace(mark, "") || past.cause;
+		}
 		past.recording ??= recordingOf(r);
 		past.refused ||= r.act === AuditAct.SESSION_REFUSED;
 		if (r.act === AuditAct.SESSION_ENDED) {

@@ -2,7 +2,7 @@ import type { Device } from "../gen/local_pb";
 import type { Text } from "../text";
 import type { Tone } from "../ui/parts";
 
-type Seen = Pick<Device, "online" | "revoked" | "state"> & Partial<Pick<Device, "role" | "asleep" | "mayBeOff" | "removed" | "final">>;
+type Seen = Pick<Device, "online" | "revoked" | "state"> & Partial<Pick<Device, "role" | "asleep" | "mayBeOff" | "removed" | "left" | "final">>;
 export type State = keyof Text["state"];
 
 /** How a machine is, as seen from this node. */
@@ -29,7 +29,12 @@ export function stateOf(d: Seen): State {
 export const needsRenewal = (d: Seen): boolean => stateOf(d) === "expired" && !d.final && d.role !== "client";
 
 /** The state as people read it. A machine that sleeps is offline to everything else. */
-export const stateWord = (d: Seen, t: Text): string => (d.removed && !d.revoked ? t.state.removed : t.state[d.asleep && stateOf(d) === "offline" ? "asleep" : stateOf(d)]);
+export function stateWord(d: Seen, t: Text): string {
+	if (d.left || (d.removed && !d.revoked)) {
+		return d.left ? t.state.left : t.state.removed;
+	}
+	return t.state[d.asleep && stateOf(d) === "offline" ? "asleep" : stateOf(d)];
+}
 
 /** Only what should be up, was asked, and is silent is a fault: people shut their laptops. */
 export function toneOf(d: Seen & Pick<Device, "role">): Tone {
@@ -37,7 +42,7 @@ export function toneOf(d: Seen & Pick<Device, "role">): Tone {
 		case "online":
 			return "ok";
 		case "revoked":
-			return "bad";
+			return d.left ? "off" : "bad";
 		case "offline":
 			return d.mayBeOff ? "off" : "bad";
 		case "expired":

@@ -22,6 +22,7 @@ export const de: Words = {
 			"Dieser Tab ist abgemeldet, aber Ihr Gerät hat das nicht bestätigt. Die Anmeldung kann deshalb bis zum Ende ihrer Stunde gelten. Um sie zu beenden, melden Sie sich an und wieder ab, oder entfernen Sie den Passkey auf Ihrem Gerät.",
 		lost: "Ihr Gerät ist nicht erreichbar, diese Seite kann also veraltet sein. Das Gerät, der Ingress oder Ihr Netz ist ausgefallen.",
 		onlyLocal: "Diese Seite öffnet sich nur in der Konsole auf Ihrem Gerät",
+		showSilences: "Stummschaltungen und Wartungen zeigen",
 		allAlerts: "Alle aktiven Alarme",
 		unknownAlert: "Dieser Alarm steht nicht in der Liste. Er ist vielleicht lange vorbei oder betrifft ein Gerät, das Sie nicht sehen dürfen.",
 	},

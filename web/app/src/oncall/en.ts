@@ -18,6 +18,7 @@ export const en = {
 		signOutUnconfirmed: "This tab is signed out, but your machine has not confirmed it, so the sign-in may last out its hour. To end it, sign in and out again, or remove the passkey on your machine.",
 		lost: "Your machine cannot be reached, so this page may be out of date. The machine, the ingress or your network is down.",
 		onlyLocal: "This page opens only in the console on your machine",
+		showSilences: "Show silences and maintenance",
 		allAlerts: "All alerts that fire",
 		unknownAlert: "This alert is not listed. It may have ended long ago, or be about a machine that you may not read.",
 	},

@@ -7,6 +7,7 @@ import { access, resume } from "../api/bearer";
 import { api } from "../api/clients";
 import { cache } from "../api/queries";
 import { follow, line } from "../api/watch";
+import { keepFocus } from "../lib/focus";
 import { keepTabs } from "../term/tabs";
 import { OnCall } from "./OnCall";
 
@@ -36,6 +37,7 @@ visualViewport?.addEventListener("resize", () => {
 keepTabs();
 resume();
 void follow(cache, new AbortController().signal);
+keepFocus();
 createRoot(root).render(
 	<StrictMode>
 		<QueryClientProvider client={cache}>

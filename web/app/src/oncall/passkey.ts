@@ -10,6 +10,7 @@ const algorithms = [-7, -257];
 
 /** Makes a passkey with the token of a pairing link, and signs in. */
 export async function pair(token: string): Promise<void> {
+	await service.challenge({ pairingToken: token });
 	const made = (await navigator.credentials.create({
 		publicKey: {
 			challenge: new TextEncoder().encode(token),

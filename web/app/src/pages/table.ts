@@ -1,3 +1,4 @@
+import { fold } from "../lib/filter";
 import type { Page, Viewer } from "../lib/page";
 import type { Language } from "../lib/settings";
 
@@ -55,10 +56,10 @@ export function entriesFor(who: Viewer): Entry[] {
 	});
 }
 
-/** The pages that have, for each word of a text in lower case, a synonym or a title in any language that begins with it. A tab's synonyms give its address too. */
+/** The pages that have, for each word of a text, a synonym or a title in any language that begins with it. A tab's synonyms give its address too. */
 export function pagesKnownAs(text: string, who: Viewer): (NamedPage & { tab?: string })[] {
-	const words = text.split(/\s+/);
-	const matches = (known: string): boolean => words.every((word) => ` ${known}`.toLowerCase().includes(` ${word}`));
+	const words = fold(text).split(/\s+/);
+	const matches = (known: string): boolean => words.every((word) => fold(` ${known}`).includes(` ${word}`));
 	return entriesFor(who)
 		.flatMap((e) => e.pages)
 		.flatMap((page) => {

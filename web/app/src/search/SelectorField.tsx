@@ -4,8 +4,10 @@ import { api } from "../api/clients";
 import { problemOf } from "../api/fault";
 import { useSavedSearches } from "../api/fleet";
 import { usePolled } from "../api/polled";
+import { finder } from "../lib/filter";
 import { useSettled } from "../lib/settled";
 import { useText } from "../text";
+import { errorLine } from "../text/error";
 import { TextField } from "../ui/parts";
 import { selectorOf } from "./query";
 
@@ -33,13 +35,13 @@ export function SelectorField({ value, set, required }: { value: string; set: (v
 		<>
 			<TextField
 				label={t.devices.label}
-				note={error !== undefined ? problemOf(error).message : (selected ?? t.search.selectorNote)}
+				note={error !== undefined ? errorLine(problemOf(error), t) : (selected ?? t.search.selectorNote)}
 				placeholder={required ? undefined : t.devices.all}
 				{...{ value, set, list, required }}
 			/>
 			<datalist id={list}>
 				{known
-					.filter((k) => k.toLowerCase().includes(value.toLowerCase()))
+					.filter(finder(value))
 					.slice(0, 50)
 					.map((k) => (
 						<option key={k} value={k} />

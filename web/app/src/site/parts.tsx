@@ -3,7 +3,7 @@ import { useStatus, useWhoami } from "../api/queries";
 import { Haystack } from "../lib/filter";
 import { manages } from "../lib/manages";
 import { outageIn } from "../lib/outage";
-import { href } from "../lib/router";
+import { go, href } from "../lib/router";
 import { useText } from "../text";
 import { word } from "../text/word";
 import type { IconName } from "../ui/Icon";
@@ -34,6 +34,16 @@ export function EditButton(props: { customer?: string; icon?: IconName; label?: 
 	const outage = outageIn(useStatus().data?.problems);
 	const { customer = "", label, disabled, ...rest } = props;
 	return manages(who, customer) ? <Button slim look={label === undefined ? undefined : "plain"} aria-label={label} disabled={disabled || outage !== undefined} {...rest} /> : null;
+}
+
+export function InviteGateway(): ReactElement {
+	return (
+		<div>
+			<Button icon="plus" onClick={() => go("#/invites?make=gateway")}>
+				{useText().sites.inviteGateway}
+			</Button>
+		</div>
+	);
 }
 
 /** The line that the policy lacks. */

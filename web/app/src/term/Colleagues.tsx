@@ -63,8 +63,8 @@ export function HandOver({ tab }: { tab: Tab }): ReactElement | null {
 	const close = (): void => setDialog(undefined);
 	return (
 		<>
-			<Button look="plain" slim icon="invites" aria-label={label} onClick={() => setDialog(state.offeredTo === "" ? "offer" : "withdraw")}>
-				<span className="hide-s">{label}</span>
+			<Button look="plain" slim icon="invites" onClick={() => setDialog(state.offeredTo === "" ? "offer" : "withdraw")}>
+				{label}
 			</Button>
 			{dialog === "offer" && <ChooseColleague tab={tab} close={close} />}
 			<Confirm open={dialog === "withdraw"} close={close} title={t.terminal.withdraw} verb={t.terminal.withdraw} act={() => offer(tab, state.owner)}>

@@ -1,5 +1,6 @@
 import { type ReactElement, useState } from "react";
 import { useText } from "../text";
+import { errorLine } from "../text/error";
 import { saidOf } from "../text/said";
 import { Button } from "../ui/parts";
 import { asksForUser, Refusal, UserField } from "../ui/UserField";
@@ -32,7 +33,7 @@ export function Over({ tab, shell }: { tab: Tab; shell: Shell }): ReactElement |
 				<div className="term-over" role="status">
 					<div>
 						<strong>{t.terminal.retrying}</strong>{" "}
-						<bdi>{problem === undefined ? t.terminal.noNode : (saidOf(problem.said, t)?.[0] ?? problem.message)}</bdi>
+						<bdi>{problem === undefined ? t.terminal.noNode : errorLine(problem, t)}</bdi>
 						{tab.osUser !== "" && tab.watch !== true && <div className="small dim">{held ? t.terminal.inputWaits : t.terminal.notHeld}</div>}
 						{rescue}
 					</div>

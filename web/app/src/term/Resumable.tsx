@@ -10,12 +10,18 @@ import { Button, Card, Fault, Name, Note, Time } from "../ui/parts";
 import { say } from "../ui/toast";
 import { resumeTerminal, terminals } from "./tabs";
 
+/** Gives the function that takes a held terminal over. */
+export function useResume(): (held: HeldTerminal) => void {
+	const devices = useDevices().data ?? [];
+	return (h) => resumeTerminal({ device: deviceOf(devices, h.device)?.id ?? h.device, name: h.device, osUser: h.osUser, terminal: h.id });
+}
+
 /** The terminals that a device, or any device, holds and this page is not connected to. Nothing if there are none. */
-export function Resumable({ device = "" }: { device?: string }): ReactElement | null {
+export function Resumable({ device = "", resumed }: { device?: string; resumed?: () => void }): ReactElement | null {
 	const t = useText();
 	const w = t.resumable;
 	const { data, error } = useHeldTerminals(device);
-	const devices = useDevices().data ?? [];
+	const resume = useResume();
 	const tabs = useStore(terminals).filter((tab) => tab.phase !== "ended" && tab.phase !== "detached");
 	const [ending, setEnding] = useState<HeldTerminal>();
 	const rows = data?.terminals.filter((h) => !tabs.some((tab) => tab.terminal === h.id && tab.watch !== true)) ?? [];
@@ -23,8 +29,6 @@ export function Resumable({ device = "" }: { device?: string }): ReactElement | 
 	if (rows.length + unreachable.length === 0 && error === null) {
 		return null;
 	}
-	const resume = (h: HeldTerminal): void =>
-		resumeTerminal({ device: deviceOf(devices, h.device)?.id ?? h.device, name: h.device, osUser: h.osUser, terminal: h.id });
 	const lastUsed = (h: HeldTerminal): ReactNode => (h.exited ? w.exited : h.detached === 0n ? w.elsewhere : <Time ms={Number(h.detached)} />);
 	return (
 		<Card title={w.title} flush>
@@ -43,7 +47,7 @@ export function Resumable({ device = "" }: { device?: string }): ReactElement | 
 							acts: true,
 							cell: (h) => (
 								<div className="row-acts">
-									<Button slim onClick={() => resume(h)}>
+									<Button slim onClick={() => (resume(h), resumed?.())}>
 										{h.offered ? t.terminal.takeOver : w.resume}
 									</Button>
 									{!h.offered && (

@@ -69,13 +69,11 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 			shell?.term.focus();
 			return;
 		}
-		if (shell !== undefined && text !== "") {
-			if (risky(text, shell)) {
-				setPaste(text);
-			} else {
-				shell.term.paste(text);
-				shell.term.focus();
-			}
+		shell?.term.focus();
+		if (shell !== undefined && risky(text, shell)) {
+			setPaste(text);
+		} else if (text !== "") {
+			shell?.term.paste(text);
 		}
 	};
 	return (
@@ -119,7 +117,7 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 			<Confirm
 				open={paste !== ""}
 				close={() => setPaste("")}
-				title={t.terminal.pasteLines(paste.split(/\r\n|\r|\n/).length)}
+				title={t.terminal.pasteLines(paste.trimEnd().split(/\r\n|\r|\n/).length)}
 				verb={t.terminal.pasteVerb}
 				act={async () => shell?.term.paste(paste)}
 			>

@@ -23,7 +23,7 @@ export interface Screen {
 const firstWait = 500;
 const longestWait = 10_000;
 /** After these there is nothing to resume. */
-const final = ["terminal-gone", "ended-here", "ended-there"];
+const final = ["terminal-gone", "ended-here", "ended-there", "ended-by-admin"];
 const signedOut = ["console-over", "not-let-in"];
 
 /** Keeps a tab connected to its terminal, over one socket after another. */

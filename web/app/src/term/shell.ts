@@ -98,9 +98,7 @@ export class Shell {
 		const k = e.key.toLowerCase();
 		if (k === "c" && (e.shiftKey || this.term.hasSelection())) {
 			e.preventDefault(); // browsers open their inspector at Ctrl+Shift+C
-			if (this.term.hasSelection()) {
-				this.copy();
-			}
+			this.copy();
 			return false;
 		}
 		if (k === "v" && (e.shiftKey || e.metaKey)) {
@@ -110,7 +108,9 @@ export class Shell {
 	}
 
 	copy(): void {
-		void navigator.clipboard.writeText(this.term.getSelection());
+		if (this.term.hasSelection()) {
+			void navigator.clipboard.writeText(this.term.getSelection());
+		}
 		this.term.clearSelection();
 		this.term.focus();
 	}

@@ -3,6 +3,7 @@ import { machineCount } from "../alerts/state";
 import type { Alert } from "../gen/alert_pb";
 import { shortSite } from "../lib/customer";
 import type { Text } from ".";
+import { adviceForConsole } from "./en.rules";
 import type { Told } from "./en.said";
 import { plain } from "./said";
 import { word } from "./word";
@@ -14,9 +15,10 @@ const named = 3;
 
 /** What is wrong and what to do: in the page's language for a default rule, else in the words of whoever wrote the rule. */
 export function alertWords(a: Alert, t: Text): Told {
-	const [what, next] = t.alerts.deadline(a) ?? ruleWords(a, t);
+	const [what, next, details] = t.alerts.deadline(a) ?? ruleWords(a, t);
 	const operations = a.operations.map((o) => plain(o.name) || "…").join(", ");
-	return [operations !== "" || a.criticalComponent ? `${what}; ${t.alerts.affects(operations)}` : what, next];
+	const title = operations !== "" || a.criticalComponent ? `${what}; ${t.alerts.affects(operations)}` : what;
+	return details ? [title, next, details] : [title, next];
 }
 
 function ruleWords(a: Alert, t: Text): Told {
@@ -28,10 +30,16 @@ function ruleWords(a: Alert, t: Text): Told {
 		return sourceWords(a, sentence !== undefined, t);
 	}
 	const told = a.machines.length > 1 ? groupWords(a, t) : sentence?.(plain(a.machines[0]?.device ?? a.device), plain(a.thing), a.value);
-	if (!told) return [plain(a.summary), plain(a.action)];
+	if (!told) return [plain(a.summary), (a.defaultRule && agentlessAdvice(a, t)) || adviceOf(a, t)];
 	const what = told[0];
 	const action = agentlessAdvice(a, t) ?? told[1];
-	return [what + (a.annotations.output ? `: ${plain(a.annotations.output)}` : "") + (a.unpolled > 0 ? `; ${t.alerts.leftUnpolled(a.unpolled)}` : "") + thresholdWords(a, t), action];
+	return [what + (a.unpolled > 0 ? `; ${t.alerts.leftUnpolled(a.unpolled)}` : "") + thresholdWords(a, t), action, a.annotations.output && plain(a.annotations.output)];
+}
+
+/** The advice of an alert's rule. That of a default rule names pages, and no commands. */
+function adviceOf(a: Alert, t: Text): string {
+	const own = t.rule(a.name)?.("", "", a.value)[1] ?? (Object.hasOwn(adviceForConsole, a.name) ? adviceForConsole[a.name] : undefined);
+	return (a.defaultRule && own) || plain(a.action);
 }
 
 /** What to do where the advice of the rule does not fit a device without an agent. */
@@ -59,8 +67,7 @@ const thresholdWords = (a: Alert, t: Text): string => (a.threshold && !a.annotat
 /** All devices of one source for which a rule fires. The node's words are English, and right for any rule. */
 function sourceWords(a: Alert, translated: boolean, t: Text): Told {
 	const told = translated ? t.agentless.alerting(a.name, machineCount(a), plain(a.thing)) : undefined;
-	const action = t.rule(a.name)?.("", "", a.value)[1];
-	return told && action ? [told, action] : [plain(a.summary), plain(a.action)];
+	return [told || plain(a.summary), adviceOf(a, t)];
 }
 
 function groupWords(a: Alert, t: Text): Told {

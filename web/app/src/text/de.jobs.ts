@@ -224,6 +224,7 @@ export const de: JobText = {
 	deniedMore: (n) => `Auf ${n} weiteren aus anderen Gründen nicht erlaubt.`,
 	ofCustomers: (n, names) => `${n === 1 ? "Kunde" : "Kunden"}: ${names}`,
 	leftOut: (n) => `${devices(n)} ${are(n)} ausgelassen, weil dort ein Feld der Suche unbekannt ist.`,
+	standingNeedsApproval: "Dieser Job erreicht auch später hinzukommende Geräte und startet daher erst, wenn ein zweiter Admin ihn genehmigt hat.",
 	needsApproval: "Ein Job für so viele Geräte startet erst, wenn ein zweiter Admin ihn genehmigt hat.",
 
 	states: {

@@ -199,6 +199,7 @@ export const charts: Text["charts"] = {
 		traffic: "Datenverkehr",
 		errors: "Fehler pro Sekunde",
 	},
+	phases: { resolve: "Namensauflösung", connect: "Verbindungsaufbau", tls: "TLS-Handshake", wait: "Warten auf die Antwort", transfer: "Übertragung" },
 	metrics: {
 		cpu_used_ratio: "Auslastung",
 		cpu_iowait_ratio: "Warten auf E/A",

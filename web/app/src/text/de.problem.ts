@@ -110,7 +110,7 @@ export const problems: Problems = {
 	"certificate-not-renewed": (name, why) => [`Das Zertifikat von ${name} lässt sich nicht erneuern: ${why}`, "Führen Sie warren doctor aus. Es sagt, wann das Zertifikat abläuft und was zu tun ist."],
 	"recovery-key": (file) => ["Der Wiederherstellungsschlüssel liegt noch auf diesem Gerät", `Drucken Sie ihn aus, oder schreiben Sie ihn ab, und löschen Sie dann die Datei ${file}.`],
 
-	"no-policy": (revision) => [`Auf diesem Gerät ist nichts erlaubt, weil ihm Revision ${revision} der Richtlinie fehlt`, "Die Richtlinie kommt von einem Controller. Wenn einer online ist, aktualisieren Sie warren auf diesem Gerät."],
+	"no-policy": ["Auf diesem Gerät ist nichts erlaubt, weil ihm die geltende Richtlinie fehlt", "Die Richtlinie kommt von einem Controller. Wenn einer online ist, aktualisieren Sie warren auf diesem Gerät."],
 	"history-differs": ["Ein Controller meldet einen anderen Verlauf des Mesh", "Wurde der Controller zurückgesetzt, führen Sie dort warren controllers recover aus. Vergleichen Sie sonst warren status auf anderen Geräten, und sperren Sie ihn."],
 	"changes-differ": ["Geänderte Namen, Tags und Standorte gelten auf diesem Gerät nicht", "Es hat Änderungen erhalten, die sich widersprechen. Vergleichen Sie mit anderen Geräten; die nächste Änderung eines Admins behebt es."],
 	"no-admin": ["Das Mesh hat keinen Admin", "Niemand kann es ändern. Ernennen Sie einen mit warren technicians recover und dem Wiederherstellungsschlüssel."],
@@ -134,7 +134,7 @@ export const problems: Problems = {
 	"awaiting-members": (names, needed) => [`Der wiederhergestellte Controller nimmt erst Änderungen an, wenn noch ${needed} seiner Geräte geantwortet haben`, `Er wartet auf ${names}. Starten Sie diese Geräte. Sind sie verloren, führen Sie warren controllers give-up aus.`],
 	"rows-kept": ["Dieses Gerät hat Änderungen des Registers, die bei einer Wiederherstellung verloren gingen", "Bleibt das so, tragen Sie sie aus register/lost.json im Zustandsordner neu ein, und löschen Sie diese Datei."],
 	"secrets-kept": ["Dieses Gerät hat Geheimnisse, die bei einer Wiederherstellung verloren gingen", "Bleibt das so, öffnen Sie sie hier, und speichern Sie sie neu. Ein Name, der auf .lost endet, ist eine inzwischen ersetzte Fassung; entfernen Sie sie nach der Prüfung."],
-	"secrets-unsealed": (names) => [`Der Wiederherstellungsschlüssel öffnet diese Geheimnisse erst, wenn sie neu verschlüsselt sind: ${names}`, "Wer sie lesen darf, kann das unter Geheimnisse oder mit warren secrets set NAME --recovery tun."],
+	"secrets-unsealed": (names) => [`Der Wiederherstellungsschlüssel öffnet diese Geheimnisse erst, wenn sie neu verschlüsselt sind: ${names}`, "Wer sie lesen darf, kann das unter Geheimnisse tun."],
 	"invite-kept": (id, keeper) => [`Laut ${keeper} ging bei einer Wiederherstellung der Widerruf der Einladung ${id} verloren`, `Ein Admin kann ihn mit warren invites revoke ${id} erneuern.`],
 	"recovery-key-kept": (keeper) => [`Laut ${keeper} ging bei einer Wiederherstellung der Austausch des Wiederherstellungsschlüssels verloren`, "Der neue Schlüssel kann noch nicht signieren. Aktualisieren Sie alle Geräte. Bleibt das so, führen Sie warren technicians replace-recovery-key aus."],
 	"policy-kept": (keeper) => [`${keeper} hat eine neuere Richtlinie, die bei einer Wiederherstellung verloren ging`, "Sie gilt dort, bis ein Admin eine andere signiert. Führen Sie dort warren policy show aus, und übernehmen Sie, was bleiben soll."],

@@ -1,3 +1,4 @@
+import { refusals } from "./de.refusals";
 import type { Said, Why } from "./en.said";
 import { moment } from "./moment";
 import { inGerman } from "./translator";
@@ -32,6 +33,8 @@ const because = (code: string, args: string[]): string =>
 	Object.hasOwn(why, code) ? why[code as keyof Why](...args) : "es gibt keine Verbindung";
 
 export const said: Said = {
+	...refusals,
+
 	"said-no": ["Die Person am Gerät hat abgelehnt.", "Sprechen Sie zuerst mit ihr. In zwei Minuten können Sie erneut fragen."],
 	"just-said-no": ["Die Anfrage wurde gerade abgelehnt oder zu oft zurückgezogen.", "Sprechen Sie mit der Person am Gerät. In zwei Minuten können Sie erneut fragen."],
 	"no-answer": ["Am Gerät hat niemand geantwortet.", "Jemand muss dort sein und zustimmen. Sie können sofort erneut fragen."],
@@ -155,7 +158,7 @@ export const said: Said = {
 	"parameters-refused": (cause) => [`Das Skript lässt sich nicht ausführen: ${inGerman(cause)}.`, "Berichtigen Sie die Parameter."],
 
 	"not-shrunk": ["Diese Sicherung gilt nicht als viel kleiner, daher gibt es nichts zu akzeptieren."],
-	"newer-backup": ["Inzwischen ist eine weitere Sicherung eingetroffen, daher wurde nichts akzeptiert.", "Sehen Sie sich diese an, und versuchen Sie es erneut."],
+	"newer-backup": ["Inzwischen ist eine weitere Sicherung eingetroffen.", "Sehen Sie sich diese an, und versuchen Sie es erneut."],
 	"no-backup": ["Der Speicher hat diese Sicherung nicht.", "Den Grund nennt die Liste der Sicherungen."],
 	"no-backup-grant": (verb, name, user) => [`Die Richtlinie erlaubt Ihnen „${verb}“ als Benutzer ${user} auf ${name} nicht.`, policy],
 	"store-outdated": (name) => [`Die Version von warren auf ${name} kann keine Größe akzeptieren.`, "Aktualisieren Sie warren dort."],
@@ -176,9 +179,9 @@ export const said: Said = {
 	"not-met": (name) => [`Laut Richtlinie darf sich dieses Gerät nicht mit ${name} verbinden.`, policy],
 	"not-met-any-more": (name) => [`Laut Richtlinie darf sich dieses Gerät nicht mehr mit ${name} verbinden.`, policy],
 	"private-device": (name) => [`${name} ist ein privates Gerät, daher gibt es dort keine Terminals.`, "Öffnen Sie stattdessen den Bildschirm. Die Person am Gerät wird zuerst gefragt."],
-	"changed-meanwhile": ["Jemand anderes hat dies inzwischen geändert, daher wurde nichts gespeichert.", "Öffnen Sie es erneut, um die Änderung zu sehen, und nehmen Sie dann Ihre vor."],
-	"removed-meanwhile": ["Jemand anderes hat dies inzwischen entfernt, daher wurde nichts gespeichert.", "Fügen Sie es neu hinzu, falls es noch gebraucht wird."],
-	"exists-already": (name) => [`Der Name ${name} ist schon vergeben, daher wurde nichts gespeichert.`, "Wählen Sie einen anderen Namen, oder ändern Sie den vorhandenen Eintrag."],
+	"changed-meanwhile": ["Jemand anderes hat dies inzwischen geändert.", "Öffnen Sie es erneut, um die Änderung zu sehen, und nehmen Sie dann Ihre vor."],
+	"removed-meanwhile": ["Jemand anderes hat dies inzwischen entfernt.", "Fügen Sie es neu hinzu, falls es noch gebraucht wird."],
+	"exists-already": (name) => [`Der Name ${name} ist schon vergeben.`, "Wählen Sie einen anderen Namen, oder ändern Sie den vorhandenen Eintrag."],
 	"no-technician": ["An diesem Gerät arbeitet kein Techniker.", "Verwenden Sie das Gerät, von dem aus Sie als Techniker beigetreten sind."],
 	"unknown-technician": ["Das Mesh kennt den Techniker dieses Geräts noch nicht.", later],
 	"other-users-key": ["Der Techniker-Schlüssel auf diesem Gerät gehört einem anderen Benutzer.", "Verwenden Sie dessen Konto oder root."],

@@ -185,6 +185,8 @@ const customers = {
 	"The site %q stays with %s. The machines of %s there move to %q.": "Der Standort $1 bleibt bei $2. Die dortigen Geräte von $3 wechseln zu $4.",
 	"The controller %s belongs to %s, and whoever is root on it can read every customer's data.": "Der Controller $1 gehört zu $2, und wer dort root ist, kann die Daten aller Kunden lesen.",
 	"The source %s goes to %s, whose machine %s polls it.": "Die Quelle $1 geht an $2, weil dessen Gerät $3 sie abfragt.",
+	"Devices without an agent are listed as they were last known: %s.": "Geräte ohne Agent sind mit ihrem letzten bekannten Stand aufgeführt: $1.",
+	"Devices without an agent are not listed: %s.": "Geräte ohne Agent sind nicht aufgeführt: $1.",
 	"Names and alerts are not known: %s.": "Namen und Alarme sind unbekannt: $1.",
 	"Alerts are not known: %s.": "Die Alarme sind unbekannt: $1.",
 	"Sensors and virtual machines are not counted: %s.": "Sensoren und virtuelle Maschinen sind nicht mitgezählt: $1.",

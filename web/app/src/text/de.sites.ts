@@ -1,6 +1,7 @@
 import type { Text } from ".";
 
 export const sites: Text["sites"] = {
+	inviteGateway: "Gateway einladen",
 	states: {
 		ready: "erreichbar",
 		degraded: "eingeschränkt",

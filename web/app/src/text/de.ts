@@ -5,7 +5,6 @@ import { alerts, fleet, receivers, reports, search } from "./de.fleet";
 import { access, audit, sessions } from "./de.govern";
 import { changes, charts, inventory } from "./de.machine";
 import { e, en } from "./de.plural";
-import { problems } from "./de.problem";
 import { rule } from "./de.rules";
 import { said, why } from "./de.said";
 import { clients, hosts, sites } from "./de.sites";
@@ -24,7 +23,7 @@ const rights: Record<string, string> = {
 
 export const de: Text = {
 	said,
-	problems,
+	language: "de",
 	crisis: {
 		everybody: "Krise",
 		unknown: "Ohne Controller ist nicht bekannt, ob eine Krise besteht.",
@@ -41,6 +40,7 @@ export const de: Text = {
 		offline: "offline",
 		asleep: "im Energiesparmodus",
 		removed: "entfernt",
+		left: "ausgetreten",
 		unconfirmed: "unbestätigt",
 		stopped: "gestoppt",
 		"no-access": "kein Zugriff",
@@ -57,6 +57,8 @@ export const de: Text = {
 		choose: "Kunden wählen",
 		find: "Name oder Kürzel des Kunden",
 		showAll: "Alle Kunden anzeigen",
+		hidden: (n) => `${n} ${n === 1 ? "weiterer Eintrag ist" : "weitere Einträge sind"} ausgeblendet, weil ein Kunde gewählt ist.`,
+		showHidden: "Einblenden",
 		add: "Kunden hinzufügen",
 	},
 	edit: {
@@ -167,6 +169,23 @@ export const de: Text = {
 		no: "nein",
 		knownSince: "Zuletzt aktualisiert",
 		notKnownHere: "Die Daten erscheinen, sobald ein Controller antwortet.",
+	},
+	errors: {
+		details: "Details",
+		noNode: ["warren ist auf diesem Gerät nicht erreichbar.", "Prüfen Sie, ob es läuft, und am Telefon, ob Sie Netz haben."],
+		kinds: {
+			invalid: ["Die Eingabe lässt sich nicht verwenden.", "Korrigieren Sie sie, wie es die Details sagen."],
+			denied: ["Das dürfen Sie nicht.", "Fragen Sie einen Admin."],
+			"not found": ["Etwas, das dafür nötig ist, gibt es nicht.", "Die Details sagen, was."],
+			conflict: ["Das passt nicht zum aktuellen Stand.", "Die Details nennen den Grund."],
+			unavailable: ["Etwas, das dafür nötig ist, antwortet nicht.", "Versuchen Sie es gleich noch einmal."],
+			internal: ["In warren ist etwas schiefgegangen.", "Versuchen Sie es erneut. Bleibt es dabei, steht im Log des Geräts mehr."],
+		},
+		outcomes: {
+			unchanged: "Es wurde nichts geändert.",
+			partial: "Ein Teil der Änderung wurde vorgenommen. Prüfen Sie den Stand.",
+			unknown: "Ob die Änderung vorgenommen wurde, ist nicht bekannt. Prüfen Sie das, bevor Sie es erneut versuchen.",
+		},
 	},
 	line: {
 		connecting: "Verbindung wird hergestellt…",

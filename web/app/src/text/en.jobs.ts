@@ -222,6 +222,7 @@ export const en = {
 	deniedMore: (n: number) => `Denied on ${n} more for other reasons.`,
 	ofCustomers: (n: number, names: string) => `Customer${s(n)}: ${names}`,
 	leftOut: (n: number) => `${devices(n)} ${are(n)} left out because a field of the search is unknown there.`,
+	standingNeedsApproval: "This job also reaches devices that come later, so it starts only after a second admin has approved it.",
 	needsApproval: "A job for this many devices starts only after a second admin has approved it.",
 
 	states: { done: "done", failed: "failed", denied: "denied", offline: "offline", running: "running", scheduled: "scheduled", queued: "queued", skipped: "skipped", cancelled: "cancelled" },

@@ -199,6 +199,7 @@ export const charts = {
 		traffic: "Traffic",
 		errors: "Errors per second",
 	},
+	phases: { resolve: "Name lookup", connect: "Connecting", tls: "TLS handshake", wait: "Waiting for the answer", transfer: "Transfer" },
 	metrics: {
 		cpu_used_ratio: "Used",
 		cpu_iowait_ratio: "I/O wait",

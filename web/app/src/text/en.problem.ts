@@ -114,7 +114,7 @@ export const problems = {
 	"certificate-not-renewed": (name, why) => [`The certificate of ${name} cannot be renewed: ${why}`, "Run warren doctor, which says when it expires and what to do."],
 	"recovery-key": (file) => ["The recovery key is still on this machine", `Print it or write it down, then delete the file ${file}.`],
 
-	"no-policy": (revision) => [`Nothing is allowed on this machine, because it does not have policy revision ${revision}`, "It gets the policy from a controller. If one is online, update warren here."],
+	"no-policy": ["Nothing is allowed on this machine, because it does not have the policy in force", "It gets the policy from a controller. If one is online, update warren here."],
 	"history-differs": ["A controller reports a different history of the mesh", "If the controller was rolled back, run warren controllers recover on it. Otherwise compare warren status on other machines, and revoke it."],
 	"changes-differ": ["Changed names, tags and sites do not apply on this machine", "It received changes that contradict each other. Compare with other machines; the next change by an admin resolves it."],
 	"no-admin": ["The mesh has no admin", "Nobody can change it. Appoint one with warren technicians recover and the recovery key."],
@@ -138,7 +138,7 @@ export const problems = {
 	"awaiting-members": (names, needed) => [`The restored controller takes no changes until ${needed} more of its members have answered`, `It waits for ${names}. Start them. If they are lost, run warren controllers give-up.`],
 	"rows-kept": ["This machine has changes of the register that a restore has lost", "If this lasts, enter them again from register/lost.json in the state folder, and delete that file."],
 	"secrets-kept": ["This machine has secrets that a restore has lost", "If this lasts, open them here and save them again. A name that ends in .lost is a version that was replaced since; remove it once you have looked at it."],
-	"secrets-unsealed": (names) => [`The recovery key does not open these secrets until they are sealed again: ${names}`, "A reader of each can do that under Secrets, or with warren secrets set NAME --recovery."],
+	"secrets-unsealed": (names) => [`The recovery key does not open these secrets until they are sealed again: ${names}`, "A reader of each can do that under Secrets."],
 	"invite-kept": (id, keeper) => [`According to ${keeper}, a restore has lost the revocation of invite ${id}`, `An admin can sign it again with warren invites revoke ${id}.`],
 	"recovery-key-kept": (keeper) => [`According to ${keeper}, a restore has lost the replacement of the recovery key`, "The new key cannot sign yet. Upgrade all machines. If this lasts, run warren technicians replace-recovery-key."],
 	"policy-kept": (keeper) => [`${keeper} has a newer policy that a restore has lost`, "It stays in force there until an admin signs another. Run warren policy show there, and apply what you want to keep."],

@@ -1,8 +1,9 @@
+import { refusals } from "./en.refusals";
 import { moment } from "./moment";
 
-/** What happened, and what to do next, where there is something to do. */
-export type Told = readonly [what: string, next?: string];
-type Sentence = Told | ((...args: string[]) => Told);
+/** What happened, what to do next if there is something to do, and another program's words about it. */
+export type Told = readonly [what: string, next?: string, details?: string];
+export type Sentence = Told | ((...args: string[]) => Told);
 type Reason = (...args: string[]) => string;
 
 const x11 = "Log in there, or run warren up --desktop-user NAME there to get a virtual display.";
@@ -35,6 +36,8 @@ const because = (code: string, args: string[]): string =>
 
 /** What devices and nodes say, by its code: the lists of session/screen/words and node/fault. */
 export const said = {
+	...refusals,
+
 	"said-no": ["The person at the device declined.", "Talk to them first. You can ask again in two minutes."],
 	"just-said-no": ["The request was just declined, or withdrawn too often.", "Talk to the person at the device. You can ask again in two minutes."],
 	"no-answer": ["Nobody at the device answered.", "Somebody has to be there to agree. You can ask again right away."],
@@ -158,7 +161,7 @@ export const said = {
 	"parameters-refused": (cause) => [`The script cannot be run: ${cause}.`, "Correct the parameters."],
 
 	"not-shrunk": ["This backup is not marked as much smaller, so there is nothing to accept."],
-	"newer-backup": ["Another backup has arrived meanwhile, so nothing was accepted.", "Look at that one, and try again."],
+	"newer-backup": ["Another backup has arrived meanwhile.", "Look at that one, and try again."],
 	"no-backup": ["The store has no such backup.", "The list of backups says why."],
 	"no-backup-grant": (verb, name, user) => [`The policy does not allow you “${verb}” as user ${user} on ${name}.`, "Ask an admin."],
 	"store-outdated": (name) => [`The version of warren on ${name} cannot accept a size.`, "Update warren there."],
@@ -179,9 +182,9 @@ export const said = {
 	"not-met": (name) => [`The policy does not let this machine connect to ${name}.`, policy],
 	"not-met-any-more": (name) => [`The policy no longer lets this machine connect to ${name}.`, policy],
 	"private-device": (name) => [`${name} is a private machine, so terminals are not available.`, "Open its desktop instead. Its owner is asked first."],
-	"changed-meanwhile": ["Somebody else has changed this meanwhile, so nothing was saved.", "Open it again to see their change, and then make yours."],
-	"removed-meanwhile": ["Somebody else has removed this meanwhile, so nothing was saved.", "Add it anew if it is still wanted."],
-	"exists-already": (name) => [`The name ${name} is in use already, so nothing was saved.`, "Choose another name, or change what has this one."],
+	"changed-meanwhile": ["Somebody else has changed this meanwhile.", "Open it again to see their change, and then make yours."],
+	"removed-meanwhile": ["Somebody else has removed this meanwhile.", "Add it anew if it is still wanted."],
+	"exists-already": (name) => [`The name ${name} is in use already.`, "Choose another name, or change what has this one."],
 	"no-technician": ["No technician works from this machine.", "Use the machine from which you joined as a technician."],
 	"unknown-technician": ["The mesh does not know this machine's technician yet.", later],
 	"other-users-key": ["The technician's key on this machine belongs to another user.", "Use that user's account, or root."],

@@ -1,4 +1,5 @@
 export const sites = {
+	inviteGateway: "Invite a gateway",
 	states: {
 		ready: "reachable",
 		degraded: "needs attention",

@@ -1,10 +1,10 @@
+import type { Language } from "../lib/settings";
 import { agentless } from "./en.agentless";
 import { files } from "./en.files";
 import { alerts, fleet, receivers, reports, search } from "./en.fleet";
 import { access, audit, sessions } from "./en.govern";
 import { changes, charts, inventory } from "./en.machine";
 import { s } from "./en.plural";
-import { type Problems, problems } from "./en.problem";
 import { rule } from "./en.rules";
 import { type Said, said, type Why, why } from "./en.said";
 import { clients, hosts, sites } from "./en.sites";
@@ -24,7 +24,7 @@ const rights: Record<string, string> = {
 
 export const en = {
 	said: said as Said,
-	problems: problems as Problems,
+	language: "en" as Language,
 	crisis: {
 		everybody: "Crisis",
 		unknown: "Without a controller, it is not known whether there is a crisis.",
@@ -41,6 +41,7 @@ export const en = {
 		offline: "offline",
 		asleep: "asleep",
 		removed: "removed",
+		left: "left the mesh",
 		unconfirmed: "unconfirmed",
 		stopped: "stopped",
 		"no-access": "no access",
@@ -57,6 +58,8 @@ export const en = {
 		choose: "Choose a customer",
 		find: "Customer's name or code",
 		showAll: "Show all customers",
+		hidden: (n: number) => `${n} more ${n === 1 ? "is" : "are"} hidden, because one customer is chosen.`,
+		showHidden: "Show them",
 		add: "Add customer",
 	},
 	edit: {
@@ -165,6 +168,24 @@ export const en = {
 		no: "no",
 		knownSince: "Last updated",
 		notKnownHere: "This appears as soon as a controller answers.",
+	},
+	errors: {
+		details: "Details",
+		noNode: ["The node on this machine cannot be reached.", "Check that it is running, and on a phone that you have a network."],
+		/** For an error without a code, by its kind. */
+		kinds: {
+			invalid: ["What was entered cannot be used.", "Correct it as the details say."],
+			denied: ["You may not do this.", "Ask an admin."],
+			"not found": ["Something that this needs does not exist.", "The details say what."],
+			conflict: ["This does not fit how things stand.", "The details say why."],
+			unavailable: ["Something that this needs is not responding.", "Try again in a moment."],
+			internal: ["Something has gone wrong in warren.", "Try again. If it lasts, the node's log has more."],
+		},
+		outcomes: {
+			unchanged: "Nothing was changed.",
+			partial: "A part of the change was made. Check how things stand.",
+			unknown: "It is not known whether the change was made. Check that before you try again.",
+		},
 	},
 	line: {
 		connecting: "Connecting to the node…",

@@ -2,7 +2,7 @@ import type { ReactElement, ReactNode } from "react";
 import { problemOf } from "../api/fault";
 import type { Polled } from "../api/polled";
 import { useText } from "../text";
-import { Fault, Loading, Note, Time } from "./parts";
+import { Details, Fault, Loading, Note, Time } from "./parts";
 
 /** Shows what controllers answered; while they do not, the last answer with its age. */
 export function Answer<T>(props: { of: Polled<T>; rows?: number; children: (data: T) => ReactNode }): ReactElement {
@@ -28,9 +28,9 @@ function Unanswered({ error, at }: { error: unknown; at: number }): ReactElement
 	return (
 		<Note tone="warn">
 			<strong>{t.fleet.unavailable}.</strong> {at > 0 ? t.common.knownSince : t.common.notKnownHere} {at > 0 && <Time ms={at} />}
-			<div className="small">
+			<Details>
 				<bdi>{problem.message}</bdi>
-			</div>
+			</Details>
 		</Note>
 	);
 }

@@ -1,7 +1,7 @@
 import { type ReactElement, useMemo, useState } from "react";
 import { api } from "../api/clients";
 import { refreshCustomers, useCustomerNames } from "../api/customers";
-import { cache, useWhoami } from "../api/queries";
+import { cache, useTechnicians, useWhoami } from "../api/queries";
 import type { CompareResponse, MatrixResponse } from "../gen/meaning_pb";
 import { useAct } from "../lib/act";
 import { takesOwn } from "../lib/policytext";
@@ -42,6 +42,7 @@ export function CustomerAccess({ customer, only, close }: { customer: string; on
 			customer,
 			level: c.level,
 			until: c.level === 0 ? 0n : c.until,
+			recorded: c.level > 0 && c.recorded,
 			register: c.register,
 			registerUntil: c.register === 0 ? 0n : c.registerUntil,
 		}));
@@ -51,7 +52,8 @@ export function CustomerAccess({ customer, only, close }: { customer: string; on
 	};
 	const apply = async ({ policy, revision }: Previewed): Promise<void> => {
 		try {
-			say(t.access.applied(Number((await api.policy.apply({ policy, ifRevision: revision })).revision)));
+			await api.policy.apply({ policy, ifRevision: revision });
+			say(t.access.applied);
 			close();
 		} finally {
 			// After a conflict the choices stay, and the next preview is of the new revision.
@@ -132,6 +134,7 @@ function People(props: {
 }): ReactElement {
 	const t = useText();
 	const { matrix, customer, choose } = props;
+	const technicians = useTechnicians().data;
 	const cellOf = useMemo(() => cellsOf(matrix), [matrix]);
 	return (
 		<fieldset className="stack people-levels" disabled={choose === undefined}>
@@ -139,11 +142,12 @@ function People(props: {
 			{props.people.map((name) => {
 				const [cell, everywhere] = [cellOf(name, customer), cellOf(name, "")];
 				const choice = props.choices.get(name) ?? cell;
-				const { level, register } = choice;
+				const { level, recorded, register } = choice;
+				const isAdmin = technicians?.some((x) => x.name === name && x.admin && !x.revoked);
 				// One field ends both, but a register with an end of its own keeps it until that field changes.
 				const until = level > 0 || register === 0 ? choice.until : choice.registerUntil;
 				const registerUntil = register > 0 ? choice.registerUntil : until;
-				const set = (changed: Partial<Choice>): void => choose?.(name, { level, register, until, registerUntil, ...changed });
+				const set = (changed: Partial<Choice>): void => choose?.(name, { level, recorded, register, until, registerUntil, ...changed });
 				const others = othersOf(matrix, cell, everywhere).flatMap((i) => matrix.grants[i] ?? []);
 				const inherited = inheritedLevel(matrix, cell, everywhere);
 				const levels = [...t.matrix.levels];
@@ -164,17 +168,26 @@ function People(props: {
 								set={(value) => set({ level: Number(value) })}
 								options={levels.map((label, i) => [String(i), label])}
 							/>
-							<Select
-								label={t.matrix.register(name)}
-								note={registerUntil === until ? undefined : t.matrix.ownEnd}
-								value={String(register)}
-								set={(value) => set({ register: Number(value) })}
-								options={t.matrix.registers.map((label, i) => [String(i), label])}
-							/>
+							{(!isAdmin || cell.register > 0) && (
+								<Select
+									label={t.matrix.register(name)}
+									note={registerUntil === until ? undefined : t.matrix.ownEnd}
+									value={String(register)}
+									set={(value) => set({ register: Number(value) })}
+									options={t.matrix.registers.map((label, i) => [String(i), label])}
+								/>
+							)}
 							{level + register > 0 && (
 								<TextField type="datetime-local" label={t.matrix.ends} value={fieldOf(until)} set={(value) => set({ until: timeOf(value), registerUntil: timeOf(value) })} />
 							)}
 						</div>
+						{level > 0 && (
+							<label className="check">
+								<input type="checkbox" checked={recorded} onChange={(e) => set({ recorded: e.target.checked })} />
+								{t.matrix.record(name)}
+							</label>
+						)}
+						{isAdmin && <p className="small dim">{t.matrix.adminRegister(name)}</p>}
 						{customer !== "" && everywhere.level > 0 && <p className="small dim">{t.matrix.alsoEverywhere(t.matrix.levels[everywhere.level] ?? "")}</p>}
 						{customer !== "" && everywhere.register > 0 && <p className="small dim">{t.matrix.alsoRegister[everywhere.register]}</p>}
 						{closed && (

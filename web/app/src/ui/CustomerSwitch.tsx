@@ -1,6 +1,7 @@
 import { type ReactElement, useState } from "react";
 import { customerName, useCustomerNames, useCustomers } from "../api/customers";
 import { setCustomer, useCustomer } from "../lib/customer";
+import { finder } from "../lib/filter";
 import { go, href, parseRoute } from "../lib/router";
 import { useText } from "../text";
 import { type Choice, ChoiceDialog, ChoiceList } from "./Choices";
@@ -44,10 +45,23 @@ export function CustomerSwitch(): ReactElement | null {
 function Customers({ close }: { close: () => void }): ReactElement {
 	const t = useText();
 	const [text, setText] = useState("");
-	const want = text.trim().toLowerCase();
+	const has = finder(text);
 	const customers = (useCustomers().data?.customers ?? []).map((c) => ({ code: c.code, name: customerName(c) })).sort((a, b) => a.name.localeCompare(b.name));
 	const found = [{ code: "", name: t.customers.all }, ...customers]
-		.filter((c) => c.code.includes(want) || c.name.toLowerCase().includes(want))
+		.filter((c) => has(`${c.code} ${c.name}`))
 		.map((c): Choice => ({ id: `customer-${c.code}`, label: c.name, hint: c.code, icon: "customers", run: () => turn(c.code) }));
 	return <ChoiceList title={t.customers.choose} placeholder={t.customers.find} {...{ text, setText, found, close }} />;
+}
+
+/** Says how many entries of a list the switch hides, and offers to show them. */
+export function OthersHidden({ count = 0 }: { count: number | undefined }): ReactElement | null {
+	const w = useText().customers;
+	return count === 0 ? null : (
+		<p className="pad bar dim">
+			{w.hidden(count)}
+			<Button slim onClick={() => turn("")}>
+				{w.showHidden}
+			</Button>
+		</p>
+	);
 }

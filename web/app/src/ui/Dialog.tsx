@@ -1,6 +1,7 @@
 import { Dialog as Radix } from "radix-ui";
 import { type ReactElement, type ReactNode, useEffect, useRef, useState } from "react";
 import { useAct } from "../lib/act";
+import { focusAlong, isFocusLost, type Trail, trailOf } from "../lib/focus";
 import { guardNavigation } from "../lib/router";
 import { useStore } from "../lib/store";
 import { type Entry, stranded, Typing } from "../lib/typed";
@@ -10,18 +11,18 @@ import { Button, Copy, Fault, Field, TextField } from "./parts";
 /** Gives the focus back to what had it, unless something else has taken it: Radix does so for triggers of its own alone. */
 export function useFocusBack(open: boolean): (e: Event) => void {
 	const was = useRef(false);
-	const before = useRef<Element>(null);
+	const before = useRef<Trail>([]);
 	if (open !== was.current) {
 		was.current = open;
 		if (open) {
 			// By the next effect a field of the dialog's has it.
-			before.current = document.activeElement;
+			before.current = trailOf(document.activeElement);
 		}
 	}
 	return (e) => {
 		e.preventDefault();
-		if (document.activeElement === document.body && before.current instanceof HTMLElement) {
-			before.current.focus();
+		if (isFocusLost()) {
+			focusAlong(before.current);
 		}
 	};
 }

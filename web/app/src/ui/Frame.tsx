@@ -1,8 +1,9 @@
 import { Dialog } from "radix-ui";
-import { type ReactElement, type ReactNode, useEffect, useState } from "react";
+import { type ReactElement, type ReactNode, useEffect, useRef, useState } from "react";
 import { left, line } from "../api/watch";
 import { Transfers } from "../files/Transfers";
 import type { WhoamiResponse } from "../gen/console_pb";
+import { focusPage } from "../lib/focus";
 import { useTitle } from "../lib/page";
 import { rankWord } from "../lib/manages";
 import { pageOf, useRoute } from "../lib/router";
@@ -27,6 +28,14 @@ export function Frame({ who, children }: { who: WhoamiResponse; children: ReactN
 	const gone = useStore(left);
 	const [drawer, setDrawer] = useState(false);
 	useEffect(() => setDrawer(false), [route]);
+	const address = [route.page, ...route.args].join("/");
+	const previous = useRef(address);
+	useEffect(() => {
+		if (previous.current !== address) {
+			previous.current = address;
+			focusPage();
+		}
+	}, [address]);
 	const page = pageNamed(pageOf(route, who.ownership));
 	const title = useTitle(page);
 	const full = page.fills?.(route.args);

@@ -6,7 +6,7 @@ import type { Freshness as Confirmed } from "../gen/register_pb";
 import { useCustomer } from "../lib/customer";
 import { useRegisterText } from "../text/register";
 import { Answer } from "./Answer";
-import { Card, Empty, Note, Time } from "./parts";
+import { Card, Details, Empty, Note, Time } from "./parts";
 
 /** The age of this machine's copy of the register, where no controller has confirmed it. */
 export function Freshness({ of }: { of: Confirmed | undefined }): ReactElement | null {
@@ -14,9 +14,9 @@ export function Freshness({ of }: { of: Confirmed | undefined }): ReactElement |
 	return !of?.stale ? null : (
 		<Note tone="warn">
 			<strong>{t.register.stale}</strong> {t.register.confirmed} {of.confirmed > 0 ? <Time ms={Number(of.confirmed)} /> : t.common.never}
-			<div className="small">
+			<Details>
 				<bdi>{of.stale}</bdi>
-			</div>
+			</Details>
 		</Note>
 	);
 }

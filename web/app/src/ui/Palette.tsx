@@ -5,10 +5,12 @@ import { customerName, useCustomers } from "../api/customers";
 import { useSitesOf } from "../api/ofCustomer";
 import { useShells } from "../api/queries";
 import { rowHref, useRows } from "../api/register";
+import { useRights } from "../api/rights";
 import type { WhoamiResponse } from "../gen/console_pb";
 import type { ListRowsResponse } from "../gen/register_pb";
 import type { Site } from "../gen/site_pb";
 import { belongsTo, useCustomer } from "../lib/customer";
+import { finder } from "../lib/filter";
 import { manages } from "../lib/manages";
 import { go, href, hrefWith } from "../lib/router";
 import { type Language, setLanguage, setTheme, useLanguage, useShownTheme } from "../lib/settings";
@@ -120,13 +122,14 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 	const tickets = useTicketChoices(search, isSettled);
 	const sites = useSitesOf(code);
 	const shells = useShells();
+	const works = useRights().works();
 	const shown = useShownTheme();
 	const language = useLanguage();
 
 	const fixed = useMemo(
 		(): Choice[] => [
 			...entriesFor(who).flatMap((e) => e.pages).map((p) => pageChoice(p, t, language)),
-			...(who.technician === "" ? [] : [{ id: "invite", label: t.palette.makeInvite, hint: t.palette.action, icon: "plus" as const, run: () => go("#/invites?make") }]),
+			...(!works ? [] : [{ id: "invite", label: t.palette.makeInvite, hint: t.palette.action, icon: "plus" as const, run: () => go("#/invites?make") }]),
 			...(who.admin ? [{ id: "customer", label: t.customers.add, hint: t.palette.action, icon: "plus" as const, run: () => go("#/customers?add") }] : []),
 			...(manages(who) ? [{ id: "source", label: t.agentless.add, hint: t.palette.action, icon: "plus" as const, run: () => go("#/sources?add") }] : []),
 			...(who.admin ? [{ id: "verify", label: t.palette.verify, hint: t.palette.action, icon: "check" as const, run: () => go("#/audit?verify") }] : []),
@@ -140,11 +143,11 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 			{ id: "de", label: t.palette.german, hint: t.palette.action, icon: "owner", run: () => setLanguage("de") },
 			{ id: "en", label: t.palette.english, hint: t.palette.action, icon: "owner", run: () => setLanguage("en") },
 		],
-		[t, language, who, shown],
+		[t, language, who, works, shown],
 	);
 	const found = useMemo((): Choice[] => {
-		const want = text.trim().toLowerCase();
-		const has = (label: string): boolean => label.toLowerCase().includes(want);
+		const want = text.trim();
+		const has = finder(want);
 		const out = fixed.filter((c) => has(c.label));
 		if (want === "") {
 			return out;

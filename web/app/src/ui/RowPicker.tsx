@@ -2,6 +2,7 @@ import { type KeyboardEvent, type ReactElement, useEffect, useRef, useState } fr
 import { problemOf } from "../api/fault";
 import { addRow, ownerWord, useRows } from "../api/register";
 import { useSettled } from "../lib/settled";
+import { errorLine } from "../text/error";
 import { useRegisterText, useWords } from "../text/register";
 import { Button, Field, Name } from "./parts";
 import { complain } from "./toast";
@@ -62,7 +63,7 @@ export function RowPicker(props: {
 	const listed = open && options.length > 0;
 	const chosen = Math.min(at, options.length - 1);
 	const more = answers.some((a) => a.total > a.rows.length) ? t.register.moreMatch : "";
-	const remark = own.error !== undefined ? problemOf(own.error).message : !answered ? t.common.loading : options.length === 0 ? t.register.noMatch : more;
+	const remark = own.error !== undefined ? errorLine(problemOf(own.error), t) : !answered ? t.common.loading : options.length === 0 ? t.register.noMatch : more;
 
 	useEffect(() => input.current?.setCustomValidity(text.trim() === "" ? "" : t.register.pick), [text, t]);
 	useEffect(() => void menu.current?.scrollIntoView({ block: "nearest" }), [open, options.length]);

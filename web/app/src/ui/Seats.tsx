@@ -8,6 +8,7 @@ import { useText } from "../text/seats";
 import { Answer } from "./Answer";
 import { Facts } from "./Facts";
 import { Meter } from "./Meter";
+import { NodeText } from "./NodeText";
 import { Badge, Card, Note } from "./parts";
 
 /** A card with the seats of a licence; nothing for any other row. */
@@ -33,7 +34,7 @@ function Counted({ of }: { of: LicenceSeats }): ReactElement {
 		<div className="stack">
 			{of.unchecked !== "" && (
 				<Note tone="warn">
-					{w.unchecked} <bdi className="small">{of.unchecked}</bdi>
+					{w.unchecked} <NodeText text={of.unchecked} />
 				</Note>
 			)}
 			{used === undefined ? (

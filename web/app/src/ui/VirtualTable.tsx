@@ -96,7 +96,7 @@ export function VirtualTable<T extends { id: string }>(props: {
 	};
 
 	return (
-		<div className="grid-table fitted" ref={fitTable} role="table" aria-label={props.label} aria-rowcount={rows.length + 1}>
+		<div className={`grid-table fitted ${rows.length > 5 ? "long" : ""}`} ref={fitTable} role="table" aria-label={props.label} aria-rowcount={rows.length + 1}>
 			<div role="rowgroup">
 				<div className="grid-head row" role="row" aria-rowindex={1}>
 					{shown.map((c) => {

@@ -1,15 +1,14 @@
 import { type ButtonHTMLAttributes, type InputHTMLAttributes, type ReactElement, type ReactNode, useEffect, useId, useState } from "react";
 import { type Problem, problemOf } from "../api/fault";
 import { useStatus } from "../api/queries";
-import type { Problem as Told } from "../gen/local_pb";
 import { useNow } from "../lib/clock";
+import { later } from "../lib/later";
 import { outageIn } from "../lib/outage";
 import { useLanguage } from "../lib/settings";
 import { ago, whenMs } from "../lib/time";
 import { afterUnlock, isLocked } from "../lib/unlock";
 import { useText } from "../text";
-import { problemWords } from "../text/problem";
-import { saidOf } from "../text/said";
+import { errorWords } from "../text/error";
 import { type Drawing, Icon } from "./Icon";
 
 type ButtonProps = ButtonHTMLAttributes<HTMLButtonElement> & {
@@ -134,25 +133,42 @@ export function Fault({ error, again }: { error: unknown; again?: () => void }):
 	return <Wrong problem={problemOf(error)} again={again} />;
 }
 
-/** What went wrong, what to do, and the id to ask about. */
+/** Another program's words, which are English. They are folded away unless open is set. */
+export function Details({ children, open }: { children: ReactNode; open?: boolean }): ReactElement {
+	return (
+		<details className="details small" open={open}>
+			<summary>{useText().errors.details}</summary>
+			<div lang="en">{children}</div>
+		</details>
+	);
+}
+
+/** What went wrong, whether the change was made, and what to do. */
+export function ErrorText({ problem }: { problem: Problem }): ReactElement {
+	const t = useText();
+	const { what, next, details, needsDetails } = errorWords(problem, t);
+	return (
+		<>
+			<bdi>{what}</bdi>
+			{next !== "" && <div>{next}</div>}
+			{details !== "" && (
+				<Details key={details} open={needsDetails}>
+					<bdi>{details}</bdi>
+					<div>{t.common.errorId(problem.id)}</div>
+				</Details>
+			)}
+		</>
+	);
+}
+
+/** An error in a box. */
 export function Wrong(props: { problem: Problem; tone?: "warn" | "bad"; before?: string; again?: () => void }): ReactElement {
 	const t = useText();
 	const { problem: p, again } = props;
-	const [what = p.message, next] = saidOf(p.said, t) ?? [];
 	return (
 		<Note tone={props.tone ?? "bad"}>
 			{props.before !== undefined && `${props.before}: `}
-			<bdi>{what}</bdi>
-			{next !== undefined ? (
-				<div>{next}</div>
-			) : (
-				p.hint !== "" && (
-					<div>
-						{t.common.try} <code>{p.hint}</code>
-					</div>
-				)
-			)}
-			<div className="small">{t.common.errorId(p.id)}</div>
+			<ErrorText problem={p} />
 			{(again !== undefined || isLocked(p)) && (
 				<div>
 					<Button slim look="plain" icon="refresh" onClick={isLocked(p) ? () => afterUnlock(p, again) : again}>
@@ -226,24 +242,11 @@ export function Await<T>(props: {
 	return <Loading rows={props.rows} />;
 }
 
-/** Why the controllers cannot be asked, and how old what is shown is. */
-function Outage({ problem, at, again }: { problem: Told; at?: number; again?: () => void }): ReactElement {
-	const t = useText();
-	const [what] = problemWords(problem, t);
-	return (
-		<div className="pad">
-			<Note tone="warn">
-				<strong>{what}.</strong> {at ? t.common.knownSince : t.common.notKnownHere} {at ? <Time ms={at} /> : null}
-				{again !== undefined && (
-					<div>
-						<Button slim look="plain" icon="refresh" onClick={again}>
-							{t.common.again}
-						</Button>
-					</div>
-				)}
-			</Note>
-		</div>
-	);
+/** It needs the words of all problems, which a phone should not load before it has to. */
+export const Outage = later(() => import("./Outage"), Unavailable);
+
+function Unavailable(): ReactElement {
+	return <Note tone="warn">{useText().fleet.unavailable}</Note>;
 }
 
 export function Copy({ text, children }: { text: string; children?: ReactNode }): ReactElement {

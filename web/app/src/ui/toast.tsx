@@ -1,10 +1,10 @@
 import { type ReactElement, useEffect } from "react";
 import { type Problem, problemOf } from "../api/fault";
+import { refreshAfter } from "../lib/act";
 import { createStore, useStore } from "../lib/store";
 import { useText } from "../text";
-import { saidOf } from "../text/said";
 import { Icon } from "./Icon";
-import { Button } from "./parts";
+import { Button, ErrorText } from "./parts";
 
 interface Told {
 	id: number;
@@ -36,7 +36,8 @@ export function say(text: string, offer?: Offer): void {
 
 export function complain(e: unknown): void {
 	const problem = problemOf(e);
-	tell({ text: problem.message, problem });
+	tell({ text: "", problem });
+	refreshAfter(e);
 }
 
 export function Toasts(): ReactElement {
@@ -58,19 +59,10 @@ function Toast({ told: t }: { told: Told }): ReactElement {
 		const timer = setTimeout(() => forget(t.id), long ? 15_000 : 5000);
 		return () => clearTimeout(timer);
 	}, [t.id, long]);
-	const [what = t.text, next] = saidOf(p?.said, text) ?? [];
 	return (
 		<div className={`toast ${bad ? "bad" : ""}`}>
 			<Icon name={bad ? "warn" : "check"} />
-			<div>
-				<bdi>{bad ? `${what} (${p.id})` : what}</bdi>
-				{next !== undefined && <div className="small">{next}</div>}
-				{next === undefined && bad && p.hint !== "" && (
-					<div className="small">
-						{text.common.try} <code>{p.hint}</code>
-					</div>
-				)}
-			</div>
+			<div>{bad ? <ErrorText problem={p} /> : <bdi>{t.text}</bdi>}</div>
 			{t.offer !== undefined && (
 				<Button
 					slim

@@ -5,6 +5,7 @@ import { useNow } from "../lib/clock";
 import { href, hrefWith } from "../lib/router";
 import { word } from "../text/word";
 import { Answer } from "../ui/Answer";
+import { NodeText } from "../ui/NodeText";
 import { Badge, Card, Name, Time } from "../ui/parts";
 import { standing, tones } from "./backups";
 import { type Scope, useBackups, useQueue } from "./queries";
@@ -42,7 +43,7 @@ export function TicketsCard({ scope }: { scope: Scope }): ReactElement {
 						))}
 						{list.warnings.map((warning) => (
 							<footer key={warning}>
-								<bdi lang="en">{warning}</bdi>
+								<NodeText text={warning} />
 							</footer>
 						))}
 					</>

@@ -93,7 +93,7 @@ function Page({ policy }: { policy: GetPolicyResponse }): ReactElement {
 				<Note tone="warn">
 					<strong>{t.access.conflictTitle}</strong>
 					<div>
-						<bdi>{t.access.conflict(policy.author, kept.base, revision)}</bdi>
+						<bdi>{t.access.conflict(policy.author)}</bdi>
 					</div>
 					<div className="bar gap-top">
 						<Button
@@ -210,10 +210,10 @@ function Page({ policy }: { policy: GetPolicyResponse }): ReactElement {
 					act={async () => {
 						try {
 							const base = BigInt(kept?.base ?? revision);
-							const res = await api.policy.apply({ policy: encoder.encode(text), ifRevision: base });
+							await api.policy.apply({ policy: encoder.encode(text), ifRevision: base });
 							draft.set(undefined);
 							setResult(undefined);
-							say(t.access.applied(Number(res.revision)));
+							say(t.access.applied);
 						} finally {
 							// Whoever was quicker shows as a conflict.
 							void cache.invalidateQueries({ queryKey: ["policy"] });

@@ -4,6 +4,7 @@ import { useTechnicians, useWhoami } from "../../api/queries";
 import type { Technician } from "../../gen/local_pb";
 import type { MatrixResponse } from "../../gen/meaning_pb";
 import { useCustomer } from "../../lib/customer";
+import { finder } from "../../lib/filter";
 import { href } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
 import { whenMs } from "../../lib/time";
@@ -52,7 +53,7 @@ function Table({ matrix }: { matrix: MatrixResponse }): ReactElement {
 	for (const c of listed.data?.customers ?? []) {
 		names.set(c.code, customerName(c));
 	}
-	const has = (text: string, words: string): boolean => text.toLowerCase().includes(words.trim().toLowerCase());
+	const has = (text: string, words: string): boolean => finder(words)(text);
 	const customers = [...names]
 		.filter(([code, name]) => (chosen === "" || code === chosen) && has(`${code} ${name}`, customerWords))
 		.sort(([, a], [, b]) => a.localeCompare(b));
@@ -143,6 +144,7 @@ function Rights({ matrix, cell, everywhere, code, person }: { matrix: MatrixResp
 			{(isAdmin || isManager) && <strong>{isAdmin ? t.matrix.admin : t.matrix.manager}</strong>}
 			{strongest.level > 0 && <strong>{strongest === cell ? level : t.matrix.inherited(level)}</strong>}
 			{strongest.level === 0 && rows.register === 0 && others.length === 0 && !isAdmin && !isManager && <span className="dim">{level}</span>}
+			{[cell, everywhere].some((one) => one.recorded && one.level >= strongest.level) && <span className="small">{t.common.recorded}</span>}
 			{strongest.until > 0n && <span className="small">{t.matrix.until(whenMs(Number(strongest.until), language))}</span>}
 			{rows.register > 0 && (
 				<span className="small">

@@ -5,10 +5,12 @@ import { Caveats, NoAlerts } from "../../alerts/Caveats";
 import { DeliveryProblems } from "../../alerts/Receivers";
 import { isChecked } from "../../alerts/state";
 import { api } from "../../api/clients";
+import { useCustomerNames } from "../../api/customers";
 import { useIsTechnician } from "../../api/fleet";
 import { useAlertsOf, useCoverageOf } from "../../api/ofCustomer";
 import { type Polled, usePolled } from "../../api/polled";
 import { useDevices } from "../../api/queries";
+import { useRights } from "../../api/rights";
 import type { Alert, GetRulesResponse } from "../../gen/alert_pb";
 import Act from "../../jobs/Act";
 import { belongsTo, useCustomer } from "../../lib/customer";
@@ -35,6 +37,7 @@ export default function Alerts({ args }: { args: string[] }): ReactElement {
 	const w = t.alerts;
 	const { query } = useRoute();
 	const customer = useCustomer();
+	const rights = useRights();
 	const alerts = useAlertsOf(customer);
 	const noAccess = useCoverageOf(customer)?.readable === 0;
 	const maintenance = query.get("maintenance");
@@ -48,7 +51,7 @@ export default function Alerts({ args }: { args: string[] }): ReactElement {
 			<PageHead
 				title={title}
 				sub={noAccess ? undefined : alerts.data && isChecked(alerts) ? w.count(alerts.data.firing, alerts.data.pending) : t.fleet.notAllChecked}
-				actions={<Button onClick={() => go(hrefWith("alerts", { maintenance: "" }))}>{w.plan}</Button>}
+				actions={rights.works(customer || undefined) && <Button onClick={() => go(hrefWith("alerts", { maintenance: "" }))}>{w.plan}</Button>}
 			/>
 			<Tabs.Root value={tab} onValueChange={(v) => go(href("alerts", v))} className="stack">
 				<TabList label={title} selected={tab}>
@@ -82,8 +85,9 @@ function Filtered({ first, state }: { first: string; state: "firing" | "pending"
 	const customer = useCustomer();
 	const alerts = useAlertsOf(customer);
 	const [filter, setFilter] = useState(first);
+	const nameOf = useCustomerNames();
 	const words = new Haystack<Alert>((a) =>
-		[a.id, a.name, alertWords(a, t)[0], word(w.severities, a.severity), ...[a, ...a.machines].flatMap((m) => [m.device, m.site, m.customer])].join("\n"),
+		[a.id, a.name, alertWords(a, t)[0], alertWords(a, t)[2], word(w.severities, a.severity), ...[a, ...a.machines].flatMap((m) => [m.device, m.site, m.customer, nameOf(m.customer)])].join("\n"),
 	);
 	const all = alerts.data?.alerts.filter((a) => a.state === state) ?? [];
 	const shown = all.filter(words.matcher(filter));
@@ -158,7 +162,7 @@ function Rules(): ReactElement {
 	return (
 		<Answer of={useRules()}>
 			{(rules) => (
-				<Card title={rules.revision === 0n ? w.defaultRules : w.ownRules(Number(rules.revision), rules.author)} flush>
+				<Card title={rules.revision === 0n ? w.defaultRules : w.ownRules(rules.author)} flush>
 					<pre className="rules" tabIndex={0}>
 						<code>{rules.text}</code>
 					</pre>

@@ -7,6 +7,7 @@ import { refresh, usePolled } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
 import { type Adjustment, type RuleThreshold, ThresholdService } from "../../gen/threshold_pb";
 import { belongsTo, shortSite, useCustomer } from "../../lib/customer";
+import { finder } from "../../lib/filter";
 import { manages } from "../../lib/manages";
 import { useSettled } from "../../lib/settled";
 import { quantity } from "../../text/alert";
@@ -74,7 +75,7 @@ export function Thresholds(): ReactElement {
 	const shown = (r: RuleThreshold): Adjustment[] => r.adjustments.filter((a) => a.on === "" || belongsTo(customer, a.customer));
 	const rank = (r: RuleThreshold): number => (shown(r).length > 0 ? 0 : r.name !== "" ? 1 : 2);
 	const byDefault = (r: RuleThreshold): string => (r.sensorLimit ? w.off : r.name === "" ? w.on : `${word(w.names, r.name)} ${quantity(r.defaultValue, r.unit, t)}`);
-	const rules = (list.data?.rules ?? []).filter((r) => `${r.rule} ${title(r)}`.toLowerCase().includes(filter.toLowerCase())).toSorted((a, b) => rank(a) - rank(b));
+	const rules = (list.data?.rules ?? []).filter((r) => finder(filter)(`${r.rule} ${title(r)}`)).toSorted((a, b) => rank(a) - rank(b));
 	return (
 		<div className="stack">
 			<p className="dim">{w.intro}</p>

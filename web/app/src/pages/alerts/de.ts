@@ -18,7 +18,7 @@ export const de: Words = {
 		lacks: (names) => `Diese neueren Standardregeln stehen nicht in Ihrer Datei: ${names}.`,
 		lacksHint: "Um auf eine zu verzichten, nennen Sie sie in einem Kommentar. Um eine zu übernehmen, kopieren Sie sie aus",
 		defaultRules: "Standardregeln",
-		ownRules: (revision, author) => `Revision ${revision}, signiert von ${author}`,
+		ownRules: (author) => `Eigene Regeln, signiert von ${author}`,
 	},
 	thresholds: {
 		tab: "Schwellenwerte",

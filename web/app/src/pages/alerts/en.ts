@@ -16,7 +16,7 @@ export const en = {
 		lacks: (names: string) => `These newer default rules are not in your file: ${names}.`,
 		lacksHint: "To decline one, name it in a comment. To add one, copy it from",
 		defaultRules: "Default rules",
-		ownRules: (revision: number, author: string) => `Revision ${revision}, signed by ${author}`,
+		ownRules: (author: string) => `Your own rules, signed by ${author}`,
 	},
 	thresholds: {
 		tab: "Thresholds",

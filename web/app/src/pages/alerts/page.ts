@@ -5,6 +5,9 @@ import { later } from "../../lib/later";
 import type { Page } from "../../lib/page";
 import { Waiting } from "../../ui/Waiting";
 
+/** The page for a phone has it too. */
+export const Silences = later(async () => ({ default: (await import("./Silences")).Silences }), Waiting);
+
 export const page: Page = {
 	title: { en: "Alerts", de: "Alarme" },
 	icon: "alerts",

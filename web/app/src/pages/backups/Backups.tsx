@@ -1,4 +1,5 @@
 import { type ReactElement, useState } from "react";
+import { useCustomerNames } from "../../api/customers";
 import { useWhoami } from "../../api/queries";
 import type { Row, Server } from "../../gen/snapshots_pb";
 import { Check } from "../../jobs/fields";
@@ -55,8 +56,6 @@ export default function Backups({ args: [node, plan] }: { args: string[] }): Rea
 	);
 }
 
-const haystack = new Haystack((r: Row) => [r.device, r.plan, r.customer, r.site, r.store].join("\n"));
-
 function Machines({ rows, unplanned, admin, scope }: { rows: Row[]; unplanned: Server[]; admin: boolean; scope: Scope }): ReactElement {
 	const t = useText();
 	const w = t.backups;
@@ -69,6 +68,8 @@ function Machines({ rows, unplanned, admin, scope }: { rows: Row[]; unplanned: S
 	const counts = tally(rows, now);
 	const current = tones.filter((tone) => tone !== "off").filter((tone) => counts[tone] > 0);
 	const listed = rows.filter((r) => retired || !r.retired);
+	const nameOf = useCustomerNames();
+	const haystack = new Haystack((r: Row) => [r.device, r.plan, r.customer, nameOf(r.customer), r.site, r.store].join("\n"));
 	const found = listed.filter(haystack.matcher(filter)).filter((r) => view === undefined || [view, "unknown"].includes(faultOf(r, now) ?? ""));
 	const shown = tones.flatMap((tone) => found.filter((r) => standing(r, now)[1] === tone));
 	return (

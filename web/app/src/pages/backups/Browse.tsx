@@ -4,6 +4,7 @@ import { snapshots } from "../../api/snapshots";
 import { ancestors, baseName, display, encode, join } from "../../files/path";
 import type { Backup, Entry, Row } from "../../gen/snapshots_pb";
 import { Check } from "../../jobs/fields";
+import { finder } from "../../lib/filter";
 import { href } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
 import { whenMs } from "../../lib/time";
@@ -115,7 +116,8 @@ export function Browse({ row }: { row: Row }): ReactElement {
 			<Card flush>
 				<Await query={query}>
 					{({ entries, more }) => {
-						const found = entries.filter((e) => e.name.toLowerCase().includes(filter.toLowerCase()));
+						const has = finder(filter);
+						const found = entries.filter((e) => has(e.name));
 						return (
 							<>
 								{found.length === 0 ? (

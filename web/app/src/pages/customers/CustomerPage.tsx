@@ -23,7 +23,7 @@ import { Headline } from "../overview/page";
 import { Devices } from "./Devices";
 import { answerHoursOf, ChangeAccess, EditDialog } from "./dialogs";
 import { usePostures } from "./queries";
-import { postureTally } from "./standing";
+import { postureTally, standingOf } from "./standing";
 import { useText } from "./text";
 
 /** Answers "how are they doing?". */
@@ -33,6 +33,8 @@ export function CustomerPage({ customer: c }: { customer: Customer }): ReactElem
 	const who = useWhoami().data;
 	const declared = useCustomers().data?.boundaries;
 	const status = useStatus();
+	const standing = standingOf(c);
+	const isCurrent = declared && standing !== "left";
 	const scope = { customer: c.code };
 	const [jobDialog, openJob] = useTask();
 	const mayRun = Boolean(useRunnable()?.size);
@@ -61,13 +63,13 @@ export function CustomerPage({ customer: c }: { customer: Customer }): ReactElem
 				}
 				actions={
 					<>
-						{manages(who, c.code) && declared && (
+						{manages(who, c.code) && isCurrent && (
 							<Button look="main" icon="plus" onClick={() => go(onboarding)}>
 								{w.addMachines}
 							</Button>
 						)}
 						{mayRun && c.machines > 0 && <Button onClick={() => openJob({ selector: [machines], group: machines, form: { kind: "patch" } })}>{w.installUpdates}</Button>}
-						{who?.admin && declared && (
+						{who?.admin && isCurrent && (
 							<>
 								<Button onClick={() => setDialog("edit")}>{t.edit.open}</Button>
 								<Button look="danger" onClick={() => setDialog("offboard")}>
@@ -78,7 +80,8 @@ export function CustomerPage({ customer: c }: { customer: Customer }): ReactElem
 					</>
 				}
 			/>
-			{c.profile?.offboarding ? <Note tone="warn">{w.leaving}</Note> : null}
+			{standing === "leaving" && <Note tone="warn">{w.leaving}</Note>}
+			{standing === "left" && <Note>{w.left}</Note>}
 			<div className="customer" onClickCapture={follow}>
 				<Await query={status}>
 					{(now) => (

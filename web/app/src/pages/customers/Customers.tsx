@@ -11,6 +11,7 @@ import { useTitle } from "../../lib/page";
 import { go, href, useRoute } from "../../lib/router";
 import { useSentences } from "../../text/sentences";
 import { Answer } from "../../ui/Answer";
+import { NodeText } from "../../ui/NodeText";
 import { Badge, Button, Empty, Name, Note, PageHead, Search } from "../../ui/parts";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
 import { CustomerPage } from "./CustomerPage";
@@ -90,7 +91,7 @@ function Overview({ list, confirmed }: { list: ListCustomersResponse; confirmed:
 			{!list.boundaries && list.customers.length > 0 && <Note>{w.onlyLabels}</Note>}
 			{list.notes.map((note) => (
 				<Note key={note} tone="warn">
-					<bdi>{inLanguage(note)}</bdi>
+					<NodeText text={inLanguage(note)} />
 				</Note>
 			))}
 			{list.customers.length > 0 && (

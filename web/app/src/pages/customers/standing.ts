@@ -2,12 +2,12 @@ import type { Customer } from "../../gen/customers_pb";
 import { type DevicePosture, PostureState } from "../../gen/posture_pb";
 
 /** How a customer can be doing, the worst first, each with its tone. */
-export const standings = { critical: "bad", alerts: "warn", leaving: "warn", unknown: "warn", empty: "", offline: "", well: "ok" } as const;
+export const standings = { critical: "bad", alerts: "warn", leaving: "warn", unknown: "warn", left: "", empty: "", offline: "", well: "ok" } as const;
 
 /** Only a customer whose machines all answer, and whose alerts were counted, is well. */
 export function standingOf(c: Pick<Customer, "alerts" | "machines" | "online" | "unknown" | "profile"> & { isCritical?: boolean }): keyof typeof standings {
 	if (c.profile?.offboarding) {
-		return "leaving";
+		return c.profile.offboarded ? "left" : "leaving";
 	}
 	if (c.alerts) {
 		return c.isCritical ? "critical" : "alerts";

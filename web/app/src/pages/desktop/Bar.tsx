@@ -3,7 +3,7 @@ import type { Desk, Shown } from "../../desk/desk";
 import { later } from "../../lib/later";
 import { Badge, Button, Dot, Name, type Tone } from "../../ui/parts";
 import { pathWord } from "../../ui/Path";
-import { say } from "../../ui/toast";
+import { complain, say } from "../../ui/toast";
 import { Clipboard } from "./Clipboard";
 import { Menu, Screens, Specials, whyOf } from "./menus";
 import { Safeguards } from "./Safeguards";
@@ -54,7 +54,7 @@ export function Bar(props: {
 				say(t.desk.lockHint);
 			}
 		} catch (e) {
-			say(e instanceof Error ? e.message : String(e));
+			complain(e);
 		}
 		desk.hands.focus();
 	};

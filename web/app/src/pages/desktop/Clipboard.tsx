@@ -20,7 +20,6 @@ export function Clipboard(props: { desk: Desk; shown: Shown; open: boolean; clos
 		say(said);
 		setText("");
 		props.close();
-		desk.hands.focus();
 	};
 	const read = async (): Promise<void> => {
 		setRefused(false);

@@ -2,6 +2,7 @@ import { type ReactElement, type ReactNode, useState } from "react";
 import type { Problem } from "../../api/fault";
 import { awaitsPerson, type Desk, type Shown } from "../../desk/desk";
 import { useNow } from "../../lib/clock";
+import { errorLine } from "../../text/error";
 import { inWords, saidOf } from "../../text/said";
 import { Button, Name, Note, TextField, Wrong } from "../../ui/parts";
 import { whose } from "./menus";
@@ -154,7 +155,7 @@ function Password({ desk, wrong }: { desk: Desk; wrong: boolean }): ReactElement
 
 /** What happened, in one sentence; none where there is nothing to say but that the connection was lost. */
 function what(p: Problem, t: Text): string {
-	return p.said?.code === "connection-lost" ? "" : (saidOf(p.said, t)?.[0] ?? bare(p.message));
+	return p.said?.code === "connection-lost" ? "" : errorLine({ ...p, message: bare(p.message) }, t);
 }
 
 /** What a device gave as the reason of a session's end, without what the node puts before it. */

@@ -1,5 +1,6 @@
 import { type ReactElement, useState } from "react";
 import type { DeviceEvent } from "../../gen/catalog_pb";
+import { finder } from "../../lib/filter";
 import { href, hrefWith } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
 import { dayAndMinute } from "../../lib/time";
@@ -15,7 +16,7 @@ import { useText } from "./text";
 export function Changes({ id, name }: { id: string; name: string }): ReactElement {
 	const t = useText();
 	const [filter, setFilter] = useState("");
-	const wanted = filter.trim().toLowerCase();
+	const has = finder(filter);
 	return (
 		<Answer of={useEvents(id, 2000)}>
 			{(list) => (
@@ -24,7 +25,7 @@ export function Changes({ id, name }: { id: string; name: string }): ReactElemen
 						<Search value={filter} set={setFilter} label={t.changes.filter} />
 					</div>
 					<Card flush>
-						<More rows={list.events.filter((e) => e.event && eventLines(e.event, t).toLowerCase().includes(wanted))} first={100}>
+						<More rows={list.events.filter((e) => e.event && has(eventLines(e.event, t)))} first={100}>
 							{(rows) => <Lines events={rows} none={list.events.length > 0 ? t.common.noMatch : t.changes.none} />}
 						</More>
 						<EventsMissing list={list} />

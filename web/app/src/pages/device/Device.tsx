@@ -60,11 +60,15 @@ const tabs = ["facts", "sessions", "files"];
 const partOf: Record<string, string> = { path: "facts", terminal: "sessions" };
 
 /** The tabs with what a machine reports. A private one has no series and no events. */
-function monitoringTabs(d: DeviceRow, technician: boolean): ("health" | "charts" | "live" | "inventory" | "changes")[] {
+function monitoringTabs(d: DeviceRow, technician: boolean, hasVerbs: boolean): ("health" | "charts" | "live" | "inventory" | "changes")[] {
 	if (!technician || d.revoked || d.role === "client") {
 		return [];
 	}
-	return d.ownership === "byod" || stateOf(d) === "no-access" ? ["health"] : ["health", "charts", "live", "inventory", "changes"];
+	if (d.ownership === "byod" || stateOf(d) === "no-access") {
+		return ["health"];
+	}
+	// The live view comes from the machine itself, which monitoring alone does not connect to.
+	return d.monitored && !hasVerbs ? ["health", "charts", "inventory", "changes"] : ["health", "charts", "live", "inventory", "changes"];
 }
 
 export default function Device({ args }: { args: string[] }): ReactElement {
@@ -115,13 +119,13 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 	const client = d.role === "client";
 	const remote = !self && !client;
 	const works = who?.technician !== "";
-	const monitoring = monitoringTabs(d, works);
-	const tab = [...monitoring, ...(client ? ["facts"] : tabs)].find((name) => name === word(partOf, wanted ?? "")) ?? monitoring[0] ?? "facts";
 	const places = useMine().data?.places;
 	const mineKnown = places !== undefined;
 	const mine = places?.find((p) => p.device === d.id);
 	const may = (...verbs: string[]): boolean => allows(mine?.verbs, ...verbs);
 	const [shell, screen] = [may("shell"), may("view", "control")];
+	const monitoring = monitoringTabs(d, works, mine !== undefined);
+	const tab = [...monitoring, ...(client ? ["facts"] : tabs)].find((name) => name === word(partOf, wanted ?? "")) ?? monitoring[0] ?? "facts";
 	const windows = useWindows([d.id]);
 	const state = stateOf(d);
 	const near = works && remote && !d.revoked && d.online;
@@ -158,22 +162,22 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 					works &&
 					!d.revoked && (
 						<>
-							{remote && d.ownership !== "byod" && (
-								<Button look="main" icon="terminal" disabled={!d.online || !shell} onClick={() => openTerminal(d.id, d.name)}>
+							{remote && shell && d.ownership !== "byod" && (
+								<Button look="main" icon="terminal" disabled={!d.online} onClick={() => openTerminal(d.id, d.name)}>
 									{t.device.terminal}
 								</Button>
 							)}
-							{remote && (
-								<Button icon="devices" disabled={!d.online || !screen} onClick={() => go(href("devices", d.id, "desktop"))}>
+							{remote && screen && (
+								<Button icon="devices" disabled={!d.online} onClick={() => go(href("devices", d.id, "desktop"))}>
 									{t.desk.title}
 								</Button>
 							)}
-							{remote && d.ownership !== "byod" && (
-								<Button icon="network" disabled={!d.online || !may("forward")} onClick={() => setBrowsing(true)}>
+							{remote && may("forward") && d.ownership !== "byod" && (
+								<Button icon="network" disabled={!d.online} onClick={() => setBrowsing(true)}>
 									{t.webPage.open}
 								</Button>
 							)}
-							{remote && windows && d.ownership !== "byod" && <RdpButton device={d} disabled={!d.online || !may("forward")} />}
+							{remote && windows && may("forward") && d.ownership !== "byod" && <RdpButton device={d} disabled={!d.online} />}
 							{!client && d.ownership !== "byod" && <Act devices={[d.id]} />}
 							{managesDevice(who, d) && (
 								<Menu items={[{ label: t.edit.open, act: () => setEditing(true) }, ...(self ? [] : [{ label: t.device.revoke, act: () => setRevoking(true) }])]}>
@@ -200,7 +204,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 					))}
 					<Tabs.Trigger value="facts">{t.device.facts}</Tabs.Trigger>
 					{!client && <Tabs.Trigger value="sessions">{t.device.sessions}</Tabs.Trigger>}
-					{remote && d.ownership !== "byod" && <Tabs.Trigger value="files">{t.files.title}</Tabs.Trigger>}
+					{remote && d.ownership !== "byod" && (may("files") || tab === "files") && <Tabs.Trigger value="files">{t.files.title}</Tabs.Trigger>}
 				</TabList>
 				<Tabs.Content value="health">
 					<Health device={d} />
@@ -299,6 +303,9 @@ function Connection({ device: d, self }: { device: DeviceRow; self: boolean }): 
 				<Ping device={d} />
 			</div>
 		);
+	}
+	if (stateOf(d) === "no-access" || (d.monitored && peer === undefined)) {
+		return <Note>{t.device.notConnected}</Note>;
 	}
 	return (
 		<div className="stack">

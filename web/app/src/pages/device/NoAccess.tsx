@@ -11,7 +11,7 @@ import { useText } from "./text";
 export function NoAccess({ device: d }: { device: Device }): ReactElement {
 	const t = useText();
 	const who = useWhoami().data;
-	const asked = d.ownership !== "byod" && who !== undefined && who.technician !== "";
+	const asked = d.ownership !== "byod" && !d.monitored && who !== undefined && who.technician !== "";
 	const missing = useQuery({
 		queryKey: ["policy", "missing", who?.technician, d.name],
 		queryFn: async ({ signal }) =>
@@ -20,6 +20,9 @@ export function NoAccess({ device: d }: { device: Device }): ReactElement {
 	}).data;
 	if (d.ownership === "byod") {
 		return <Note>{t.device.privateWhat}</Note>;
+	}
+	if (d.monitored) {
+		return <Note>{t.device.onlyMonitored}</Note>;
 	}
 	return (
 		<Note tone="warn">

@@ -2,6 +2,7 @@ import { type ReactElement, useMemo } from "react";
 import { useRunnable } from "../../api/jobs";
 import type { LiveFrame, LiveProcess } from "../../gen/live_pb";
 import { useTask } from "../../jobs/Act";
+import { finder } from "../../lib/filter";
 import { useNarrow } from "../../lib/narrow";
 import { figure, type Unit } from "../../lib/units";
 import { useJobText } from "../../text/jobs";
@@ -56,12 +57,12 @@ export function Processes({ device, frame, filter }: { device: string; frame: Li
 		return runnable ? [...columnsOf(t), { id: "end", header: "", cell }] : columnsOf(t);
 	}, [t, w, device, runnable, open]);
 	const rows = useMemo(() => frame.processes.map((p) => ({ ...p, id: String(p.pid) })), [frame]);
-	const wanted = filter.trim().toLowerCase();
+	const has = finder(filter);
 	return (
 		<section className="card fill processes">
 			<VirtualTable
 				rows={rows}
-				keep={(p) => `${p.name} ${p.user} ${p.pid}`.toLowerCase().includes(wanted)}
+				keep={(p) => has(`${p.name} ${p.user} ${p.pid}`)}
 				columns={columns}
 				label={t.charts.panels.processes}
 				narrow={useNarrow()}

@@ -3,6 +3,7 @@ import { useDescription } from "../../api/fleet";
 import { type DeviceSummary, InventoryState } from "../../gen/catalog_pb";
 import type { Inventory } from "../../gen/inventory_pb";
 import { Answer } from "../../ui/Answer";
+import { NodeText } from "../../ui/NodeText";
 import { Card, Empty } from "../../ui/parts";
 import { type Text, useText } from "./text";
 
@@ -25,7 +26,7 @@ export function Reported(props: { id: string; children: (inventory: Inventory, s
 				const [title = "", hint] = t.inventory.missing[(hit && reasons[hit.inventoryState]) ?? "nothingYet"];
 				return (
 					<Card flush>
-						<Empty icon="gauge" title={title} action={noInventory !== "" && <bdi className="small">{noInventory}</bdi>}>
+						<Empty icon="gauge" title={title} action={noInventory !== "" && <NodeText text={noInventory} />}>
 							{hint}
 						</Empty>
 					</Card>

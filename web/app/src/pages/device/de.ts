@@ -40,6 +40,8 @@ export const de: Words = {
 		expiredHint: "Niemand erreicht es, bis ein Admin die Mitgliedschaft verlängert. Prüfen Sie Ihre eigene Uhr, und ob das Gerät noch in den richtigen Händen ist.",
 		noAccess: "Sie haben keinen Zugriff auf dieses Gerät",
 		noAccessAdmin: "Keine Regel der Richtlinie gibt Ihnen hier Zugriff. Mit dieser hätten Sie ihn:",
+		onlyMonitored: "Sie sehen die Messwerte und Alarme dieses Geräts. Für Terminals, Bildschirme und Jobs bitten Sie einen Admin um Zugriff.",
+		notConnected: "Die Richtlinie verbindet Ihr Gerät nicht mit diesem.",
 		noAccessAsk: "Keine Regel der Richtlinie gibt Ihnen hier Zugriff. Bitten Sie einen Admin, diese hinzuzufügen:",
 		privateWhat: "Das ist ein privates Gerät. Sie können darum bitten, den Bildschirm zu sehen; die Person am Gerät kann das jederzeit beenden. Terminals gibt es auf privaten Geräten nicht, unabhängig von der Richtlinie.",
 		rtt: "Latenz",

@@ -39,6 +39,8 @@ export const en = {
 		expiredHint: "Nobody can reach it until an admin renews the membership. Check your own clock, and that the machine is still in the right hands.",
 		noAccess: "You have no access to this machine",
 		noAccessAdmin: "No grant in the policy covers you here. This one would give you access:",
+		onlyMonitored: "You see this machine's readings and alerts. For terminals, screens and jobs, ask an admin for access.",
+		notConnected: "The policy does not connect your machine with this one.",
 		noAccessAsk: "No grant in the policy covers you here. Ask an admin to add this one:",
 		privateWhat: "This is a private machine. You can ask its owner to share the screen, and they can stop sharing at any time. Terminals are not available on private machines, whatever the policy says.",
 		rtt: "Latency",

@@ -5,6 +5,7 @@ import { PolledActs } from "../../jobs/PolledActs";
 import { useNarrow } from "../../lib/narrow";
 import { href, hrefWith } from "../../lib/router";
 import { figure } from "../../lib/units";
+import { among } from "../../search/query";
 import { Answer } from "../../ui/Answer";
 import { Meter } from "../../ui/Meter";
 import { Badge, Button, Empty, Name, Time } from "../../ui/parts";
@@ -16,6 +17,14 @@ import { type Group, pageSize, type Question, type Row, useGroups, usePage, useS
 import { useText } from "./text";
 
 const groupings: Record<DeviceSetClass, Detail[]> = { sensor: ["area", "model", "firmware", "source"], vm: ["size", "zone", "host", "source"] };
+
+/** The rows or groups with these IDs, or all others. Rows on other pages cannot be listed. */
+interface Selection {
+	allBut: boolean;
+	ids: string[];
+}
+
+const nothing: Selection = { allBut: false, ids: [] };
 
 interface Props {
 	of: DeviceSetClass;
@@ -31,7 +40,7 @@ export default function DeviceSets({ of, question, filters, set }: Props): React
 	const by = groupings[of].find((name) => name === filters.by);
 	// What is selected, and the page, belong to one question.
 	const asked = JSON.stringify([question.where, filters.alerts, filters.usage, by]);
-	const first = { asked, offset: 0, chosen: new Set<string>() as ReadonlySet<string> | "all" };
+	const first = { asked, offset: 0, chosen: nothing };
 	const [view, setView] = useState(first);
 	const { offset, chosen } = view.asked === asked ? view : first;
 	const change = (to: Partial<typeof view>): void => setView({ asked, offset, chosen, ...to });
@@ -41,17 +50,16 @@ export default function DeviceSets({ of, question, filters, set }: Props): React
 
 	const groups = grouped.data?.groups ?? [];
 	const box = (id: string, name: string): ReactElement => {
-		const checked = chosen === "all" || chosen.has(id);
-		// Rows on other pages cannot be listed, so taking one out of all begins anew.
-		const toggled = chosen === "all" ? (by ? groups.map((g) => g.id) : []) : [...chosen];
-		const next = (): Set<string> => new Set(checked ? toggled.filter((other) => other !== id) : [...toggled, id].slice(0, mostIds));
-		return <input type="checkbox" className="choose" aria-label={t.edit.select(name)} checked={checked} onChange={() => change({ chosen: next() })} />;
+		const isListed = chosen.ids.includes(id);
+		const ids = isListed ? chosen.ids.filter((other) => other !== id) : [...chosen.ids, id].slice(0, mostIds);
+		return <input type="checkbox" className="choose" aria-label={t.edit.select(name)} checked={isListed !== chosen.allBut} onChange={() => change({ chosen: { ...chosen, ids } })} />;
 	};
-	const count = chosen === "all" ? total : by ? groups.reduce((n, g) => n + (chosen.has(g.id) ? g.count : 0), 0) : chosen.size;
-	const inGroups = by && chosen !== "all" && `(${[...chosen].map((value) => hasDetail(by, value)).join(" || ")})`;
-	const searched = chosen === "all" || by !== undefined;
-	const found = useSelector({ ...question, where: allOf(question.where, inGroups) }, searched && count > 0);
-	const selector = searched ? found : [...chosen];
+	const listed = by ? groups.reduce((n, g) => n + (chosen.ids.includes(g.id) ? g.count : 0), 0) : chosen.ids.length;
+	const count = chosen.allBut ? Math.max(0, total - listed) : listed;
+	const idFilter = chosen.ids.length > 0 && `(${by ? chosen.ids.map((value) => hasDetail(by, value)).join(" || ") : among("id", chosen.ids)})`;
+	const searched = chosen.allBut || by !== undefined;
+	const found = useSelector({ ...question, where: allOf(question.where, idFilter && (chosen.allBut ? `!${idFilter}` : idFilter)) }, searched && count > 0);
+	const selector = searched ? found : chosen.ids;
 	const empty = <Empty icon="search" title={t.common.noMatch} action={<Button onClick={() => set({ class: of })}>{t.common.clear}</Button>} />;
 	return (
 		<>
@@ -64,13 +72,13 @@ export default function DeviceSets({ of, question, filters, set }: Props): React
 						</button>
 					))}
 				</div>
-				{total > 0 && chosen !== "all" && <Button onClick={() => change({ chosen: "all" })}>{t.edit.all(total)}</Button>}
+				{count < total && <Button onClick={() => change({ chosen: { allBut: true, ids: [] } })}>{t.edit.all(total)}</Button>}
 			</div>
 			{count > 0 && (
 				<div className="bar chosen" role="status">
 					<strong>{t.edit.selected(count)}</strong>
 					{selector?.length ? <PolledActs of={of} selector={selector} count={count} standing={searched && question.ids === undefined} slim /> : null}
-					<Button slim look="plain" onClick={() => change({ chosen: new Set() })}>
+					<Button slim look="plain" onClick={() => change({ chosen: nothing })}>
 						{t.edit.none}
 					</Button>
 				</div>

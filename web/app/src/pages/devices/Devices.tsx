@@ -1,10 +1,13 @@
 import { type ReactElement, useCallback, useMemo, useState } from "react";
 import { devicesOf, iconOfClass, isAgentless, isOfSource, type Listed, deviceSetClasses, polledStates } from "../../agentless/model";
 import { useAgentless, useDeviceSetSources } from "../../api/agentless";
+import { useCustomerNames } from "../../api/customers";
 import { useSavedSearches } from "../../api/fleet";
 import { useLabelsOf, useListedOf, useDeviceSetSourcesOf } from "../../api/ofCustomer";
 import { useDevices, useWhoami } from "../../api/queries";
+import { useRights } from "../../api/rights";
 import { customerCode, useCustomer } from "../../lib/customer";
+import { finder } from "../../lib/filter";
 import { later } from "../../lib/later";
 import { useNarrow } from "../../lib/narrow";
 import { go, hrefWith } from "../../lib/router";
@@ -41,6 +44,7 @@ function Page(): ReactElement {
 	const t = useText();
 	const who = useWhoami().data;
 	const code = useCustomer();
+	const rights = useRights();
 	const devices = useListedOf(code);
 	const answer = useDeviceSetSources();
 	const sources = useDeviceSetSourcesOf(code);
@@ -53,7 +57,9 @@ function Page(): ReactElement {
 	const saved = useSavedSearches().data;
 	// The node compares text, and several labels may stand for one customer.
 	const labels = [useLabelsOf(code), useLabelsOf(customerCode(filters.customer ?? ""))].filter((list) => list.length > 0);
-	const where = (f: Filters): string => allOf(...labels.map((list) => among("customer", list)), expressionOf({ ...f, customer: f.customer ? undefined : f.customer }, saved));
+	const nameOf = useCustomerNames();
+	const named = [...new Set(sources.map((s) => s.customer))].filter((label) => finder(settled.q)(nameOf(label)));
+	const where = (f: Filters): string => allOf(...labels.map((list) => among("customer", list)), expressionOf({ ...f, customer: f.customer ? undefined : f.customer }, saved, named));
 	const passing = useMemo(() => matches.ids?.filter((id) => sources.some((s) => isOfSource(id, s))).sort(), [matches.ids, sources]);
 	const ids = passing?.slice(0, mostIds);
 	const hasDeviceSet = sources.length > 0;
@@ -86,7 +92,7 @@ function Page(): ReactElement {
 				title={t.devices.title}
 				sub={t.devices.shown(open ? all : count, Math.max(all, count))}
 				actions={
-					who?.technician !== "" && (
+					rights.works(code || undefined) && (
 						<Button look="main" icon="plus" onClick={() => go("#/invites?make")}>
 							{t.devices.invite}
 						</Button>

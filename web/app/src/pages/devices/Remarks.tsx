@@ -2,7 +2,7 @@ import type { ReactElement } from "react";
 import { problemOf } from "../../api/fault";
 import { usageNames } from "../../search/usage";
 import { Chip } from "../../ui/Chip";
-import { Note } from "../../ui/parts";
+import { Wrong } from "../../ui/parts";
 import { detailNames, type Filters } from "./address";
 import type { Matches } from "./matches";
 import { useText } from "./text";
@@ -30,15 +30,8 @@ export function Remarks({ filters, set, matches }: { filters: Filters; set: (f: 
 				</div>
 			)}
 			{problem && (
-				<div role="status">
-					<Note tone="warn">
-						<pre className="search-error">{problem.message}</pre>
-						{problem.hint !== "" && (
-							<>
-								{t.common.try} <code>{problem.hint}</code>
-							</>
-						)}
-					</Note>
+				<div className="search-error" role="status">
+					<Wrong tone="warn" problem={problem} />
 				</div>
 			)}
 			{matches.undecided > 0 && <p className="dim small">{t.search.undecided(matches.undecided)}</p>}

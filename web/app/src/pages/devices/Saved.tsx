@@ -35,8 +35,8 @@ export function Saved({ text, set, of }: { text: string; set: (v: string) => voi
 	const current = saved.find((s) => s.query === query || s.name === query);
 	const close = (): void => setDialog(undefined);
 	const save = async (): Promise<void> => {
-		await api.search.saveSearch({ name, query, customer, ifRevision: replaced?.revision ?? 0n });
-		say(w.saved(name));
+		const stored = await api.search.saveSearch({ name, query, customer, ifRevision: replaced?.revision ?? 0n });
+		say(w.saved(stored.name));
 		await refresh("searches");
 	};
 	const remove = async (): Promise<void> => {

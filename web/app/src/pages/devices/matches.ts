@@ -2,27 +2,32 @@ import { useDeferredValue, useMemo } from "react";
 import type { Listed } from "../../agentless/model";
 import { isFiring, nodesOf } from "../../alerts/state";
 import { api } from "../../api/clients";
+import { useCustomerNames } from "../../api/customers";
 import { problemOf } from "../../api/fault";
 import { useAlerts, useIsTechnician, useSavedSearches } from "../../api/fleet";
 import { usePolled } from "../../api/polled";
 import { customerCode } from "../../lib/customer";
 import { Haystack } from "../../lib/filter";
 import { useSettled } from "../../lib/settled";
-import { stateOf } from "../../lib/state";
+import { stateOf, stateWord } from "../../lib/state";
 import { isExpression } from "../../search/query";
 import { pastLimit, usageNames } from "../../search/usage";
+import { roleWord, type Text, useText } from "../../text";
 import { detailNames, type Filters } from "./address";
 
-const words = new Haystack<Listed>((d) =>
+const wordsOf = (d: Listed, customerName: string, t: Text): string =>
 	[
 		d.name,
 		d.role,
+		roleWord(d.role, t),
 		d.os,
 		d.site,
 		d.customer,
+		customerName,
 		d.ownership,
 		d.owner,
 		stateOf(d).replace("-", " "),
+		stateWord(d, t),
 		d.asleep ? "asleep" : "",
 		d.path?.kind ?? "",
 		d.path?.via ?? "",
@@ -32,8 +37,7 @@ const words = new Haystack<Listed>((d) =>
 		d.agentless?.target ?? "",
 		...d.addresses,
 		...d.tags.map((t) => `tag:${t}`),
-	].join("\n"),
-);
+	].join("\n");
 
 export interface Matches {
 	/** It leaves the class to its caller. */
@@ -108,11 +112,14 @@ function useFound(text: string): Matches {
 	// The node may take for a faulty expression what looks like words here.
 	const refused = exact || problemOf(answer.error).kind === "invalid";
 	const ids = answer.data?.ids;
+	const t = useText();
+	const nameOf = useCustomerNames();
+	const words = useMemo(() => new Haystack<Listed>((d) => wordsOf(d, nameOf(d.customer), t)), [nameOf, t]);
 	const keep = useMemo(() => {
 		const match = words.matcher(typed);
 		const notExcluded = words.matcher(typed.replace(/(^|\s)[^-\s]\S*/g, ""));
 		return (d: Listed): boolean => (exact ? ids?.has(d.id) === true : match(d) || (ids?.has(d.id) === true && notExcluded(d)));
-	}, [typed, exact, ids]);
+	}, [words, typed, exact, ids]);
 	return {
 		keep,
 		open: exact && ids === undefined,

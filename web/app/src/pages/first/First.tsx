@@ -171,6 +171,7 @@ function Bring(props: {
 			api.invites.create({ role: "device", uses: 1, expires: 3600n, tags: [] }),
 		retry: (count, e) => count < 30 && problemOf(e).kind !== "invalid" && problemOf(e).kind !== "denied",
 		retryDelay: 700,
+		gcTime: 0, // whoever comes back to this step needs a link that is not used yet
 	});
 	const pending = useQuery({
 		queryKey: ["pending"],
@@ -181,10 +182,21 @@ function Bring(props: {
 	const somebody = claim !== undefined;
 	const { asks } = props;
 	useEffect(() => asks(somebody), [asks, somebody]);
+	// The link is used once a machine has asked with it, whatever the answer is.
+	const [isUsed, setUsed] = useState(false);
+	if (somebody && !isUsed) {
+		setUsed(true);
+	}
+	useEffect(() => {
+		if (isUsed && !somebody) {
+			setUsed(false);
+			void cache.resetQueries({ queryKey: ["first invite"] });
+		}
+	}, [isUsed, somebody]);
 	if (claim !== undefined) {
 		return <Asks claim={claim} admitted={props.admitted} />;
 	}
-	if (invite.data === undefined) {
+	if (invite.data === undefined || isUsed) {
 		return invite.error ? (
 			<Fault error={invite.error} again={() => void invite.refetch()} />
 		) : (

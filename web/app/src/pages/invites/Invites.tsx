@@ -2,6 +2,7 @@ import { type ReactElement, useState } from "react";
 import { api } from "../../api/clients";
 import { useCustomerNames } from "../../api/customers";
 import { cache, usePending, useWhoami } from "../../api/queries";
+import { useRights } from "../../api/rights";
 import type { GrantRequest, InviteInfo, PendingClaim } from "../../gen/local_pb";
 import { useAct } from "../../lib/act";
 import { belongsTo, shortSite, useCustomer, useOfCustomer } from "../../lib/customer";
@@ -9,6 +10,7 @@ import { manages } from "../../lib/manages";
 import { go, useRoute } from "../../lib/router";
 import { roleWord } from "../../text";
 import { useJoiningText } from "../../text/joining";
+import { OthersHidden } from "../../ui/CustomerSwitch";
 import { Confirm, Dialog } from "../../ui/Dialog";
 import { InstallCommands, installerLink } from "../../ui/InstallerLink";
 import { InviteDialog } from "../../ui/InviteDialog";
@@ -29,7 +31,7 @@ export default function Invites(): ReactElement {
 	const route = useRoute();
 	const who = useWhoami().data;
 	const making = route.query.get("make");
-	const works = who?.technician !== "";
+	const works = useRights().works(useCustomer() || undefined);
 	return (
 		<div className="page">
 			<PageHead
@@ -108,7 +110,7 @@ export function Pending({ customer }: { customer: string }): ReactElement {
 					)
 				}
 			</Await>
-			{hidden > 0 && <p className="pad dim">{t.invites.hidden(hidden)}</p>}
+			<OthersHidden count={hidden} />
 			{approving && (
 				<Confirm
 					open
@@ -255,6 +257,7 @@ function Made({ admin }: { admin: boolean }): ReactElement {
 					)
 				}
 			</Await>
+			<OthersHidden count={invites.data?.filter((i) => i.state === "open" && !ofCustomer(i.customer)).length} />
 			{shown && (
 				<Dialog open close={() => setShown(undefined)} title={w.installer}>
 					<InstallCommands {...shown} />

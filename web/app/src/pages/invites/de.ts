@@ -16,7 +16,6 @@ export const de: Words = {
 		stayHours: (n) => (n === 1 ? "1 Stunde" : n < 24 ? `${n} Stunden` : n === 24 ? "1 Tag" : `${n / 24} Tage`),
 		stayNote: (end) => `Der Zugang und seine Sitzungen enden am ${end} von selbst. Das lässt sich nicht verschieben.`,
 		pendingAdmins: "Warten auf die Genehmigung eines Admins",
-		hidden: (n) => `${n === 1 ? "1 Anfrage gehört" : `${n} Anfragen gehören`} nicht zu diesem Kunden. Wählen Sie alle Kunden, um alle Anfragen zu sehen.`,
 		noPending: "Keine offenen Anfragen",
 		noPendingHint: "Sobald ein Gerät eine Einladung nutzt, erscheint es hier mit seinen sechs Wörtern.",
 		list: "Einladungen",

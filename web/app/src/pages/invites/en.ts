@@ -16,7 +16,6 @@ export const en = {
 		stayHours: (n: number) => (n < 24 ? `${n} hour${s(n)}` : `${n / 24} day${s(n / 24)}`),
 		stayNote: (end: string) => `The access and its sessions end by themselves on ${end}. That cannot be put off.`,
 		pendingAdmins: "Waiting for an admin's approval",
-		hidden: (n: number) => `${n === 1 ? "1 request is" : `${n} requests are`} not for this customer. Choose all customers to see every request.`,
 		noPending: "No pending requests",
 		noPendingHint: "When a machine uses an invite, it appears here with its six words.",
 		list: "Invites",

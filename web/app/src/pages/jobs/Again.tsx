@@ -64,7 +64,7 @@ export function Again(props: { got: GetJobResponse; job: Job; now: boolean; clos
 			{choice && <Check label={w.onlyUndone(left)} checked={failed} set={setFailed} />}
 			{previewed && (
 				<Answer of={preview} rows={2}>
-					{(p) => <Targets preview={p} waits={standing || schedule?.whenOnline} later={schedule !== undefined} />}
+					{(p) => <Targets preview={p} standing={standing} waits={standing || schedule?.whenOnline} later={schedule !== undefined} />}
 				</Answer>
 			)}
 			{polled.length > 0 && (

@@ -1,7 +1,7 @@
 import { Tabs } from "radix-ui";
 import { type ReactElement, useDeferredValue, useMemo, useState } from "react";
 import { problemOf } from "../../api/fault";
-import { jobs } from "../../api/jobs";
+import { jobs, useRunnable } from "../../api/jobs";
 import { refresh } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
 import { type GetJobResponse, type Job, JobState } from "../../gen/job_pb";
@@ -10,6 +10,7 @@ import type { Answer as Said } from "../../jobs/answers";
 import { formOf, machinesOf } from "../../jobs/change";
 import { Caveats, JobBadge, Machines, Terms, Warning } from "../../jobs/parts";
 import { isLasting, isOver, recurs, type StateWord, stateWord, titleOf } from "../../jobs/state";
+import { finder } from "../../lib/filter";
 import { href } from "../../lib/router";
 import { useText } from "../../text";
 import { Answer } from "../../ui/Answer";
@@ -33,6 +34,7 @@ export function JobPage({ id }: { id: string }): ReactElement {
 	}
 	return (
 		<div className="page">
+			{got.data === undefined && <PageHead title={w.job} sub={<a href={href("jobs")}>{w.allJobs}</a>} />}
 			<Answer of={got}>{(data) => data.job && <Found got={data} job={data.job} answers={data.answers} fetchAll={() => setAll(true)} />}</Answer>
 		</div>
 	);
@@ -46,6 +48,7 @@ function Found({ got, job, answers, fetchAll }: { got: Followed; job: Job; answe
 	const [only, setOnly] = useState<StateWord>();
 	const close = (): void => setAsking(undefined);
 	const own = job.author === who?.technician;
+	const mayRun = Boolean(useRunnable()?.size);
 	const unapproved = job.state === JobState.NEEDS_APPROVAL;
 	const terms = { work: got.work, terms: job.terms, user: /^(sensor|vm) /.test(job.summary) ? "" : job.user, scope: job.scope };
 	const action = got.work?.what.case === "action" ? got.work.what.value : undefined;
@@ -74,12 +77,12 @@ function Found({ got, job, answers, fetchAll }: { got: Followed; job: Job; answe
 								{w.approve}
 							</Button>
 						)}
-						{isOver(job) && got.work && (
+						{isOver(job) && got.work && (mayRun || terms.user === "") && (
 							<Button icon="refresh" onClick={() => setAsking("again")}>
 								{w.again}
 							</Button>
 						)}
-						{recurs(job) && job.state === JobState.ACTIVE && got.work && got.results.length > 0 && (
+						{recurs(job) && job.state === JobState.ACTIVE && mayRun && got.work && got.results.length > 0 && (
 							<Button icon="refresh" onClick={() => setAsking("now")}>
 								{w.runNow}
 							</Button>
@@ -96,7 +99,7 @@ function Found({ got, job, answers, fetchAll }: { got: Followed; job: Job; answe
 			<Caveats />
 			<Warning text={got.warning} />
 			{unapproved ? (
-				<Note tone="warn">{w.needsApproval}</Note>
+				<Note tone="warn">{job.scope.length > 0 ? w.standingNeedsApproval : w.needsApproval}</Note>
 			) : (
 				job.reason !== "" && (
 					<Note tone={job.state === JobState.STOPPED ? "warn" : undefined}>
@@ -168,8 +171,8 @@ function Outcome({ got, answers, only }: { got: GetJobResponse; answers: Said[];
 	const w = useJobText();
 	const [filter, setFilter] = useState("");
 	const [tab, setTab] = useState("answers");
-	const wanted = useDeferredValue(filter).trim().toLowerCase();
-	const has = (text: string): boolean => text.toLowerCase().includes(wanted);
+	const wanted = useDeferredValue(filter).trim();
+	const has = finder(wanted);
 	const shown = useMemo(
 		() =>
 			answers

@@ -17,7 +17,7 @@ import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
 import { Card, Empty, Name, PageHead, Search, Time } from "../../ui/parts";
 import { partJobs } from "../../work/jobs";
-import { failedJobDays, useJobsToAttend } from "../../work/queries";
+import { failedJobDays, useJobsToAttend, useProposals } from "../../work/queries";
 import { useScope } from "../../work/scope";
 import { useWorkText } from "../../work/text";
 import { JobPage } from "./JobPage";
@@ -63,7 +63,10 @@ function All(): ReactElement {
 	const [view, setView] = useState<keyof typeof views>("all");
 	const { failed, unapproved } = partJobs(toAttend.data ?? { jobs: [], results: [] }, device !== undefined);
 	const all = attended === undefined ? (newest.data?.jobs ?? []) : { lately: failed, unapproved }[attended];
-	const words = new Haystack<Job>((j) => [j.id, j.terms?.name, j.summary, j.author, ...j.customers, ...j.customers.map(nameOf)].join("\n"));
+	// The tile that leads to this view counts the proposals above too.
+	const proposed = useProposals(scope).data?.length ?? 0;
+	const onlyProposals = attended === "unapproved" && proposed > 0 && all.length === 0 && list.error === undefined;
+	const words = new Haystack<Job>((j) => [j.id, j.terms?.name, j.summary, titleOf(j, w), j.author, ...j.customers, ...j.customers.map(nameOf)].join("\n"));
 	const shown = all.filter(views[view]).filter(words.matcher(filter));
 	return (
 		<div className="page">
@@ -92,24 +95,26 @@ function All(): ReactElement {
 					</div>
 				</div>
 			)}
-			<Card flush>
-				<Answer of={list}>
-					{({ warning }) =>
-						shown.length > 0 ? (
-							<Table jobs={shown} narrowed={customer !== ""} />
-						) : all.length > 0 || (attended && warning === "") ? (
-							<Empty icon="search" title={t.common.noMatch} />
-						) : warning !== "" ? (
-							<Empty icon="jobs" title={w.noneKnown} />
-						) : (
-							<Empty icon="jobs" title={customer === "" ? w.none : w.noneFor(nameOf(customer))} action={<a href={href("devices")}>{t.device.allDevices}</a>}>
-								{w.noneHint}
-							</Empty>
-						)
-					}
-				</Answer>
-				{all.length >= limit && <footer>{w.newest(limit)}</footer>}
-			</Card>
+			{!onlyProposals && (
+				<Card flush>
+					<Answer of={list}>
+						{({ warning }) =>
+							shown.length > 0 ? (
+								<Table jobs={shown} narrowed={customer !== ""} />
+							) : all.length > 0 || (attended && warning === "") ? (
+								<Empty icon="search" title={t.common.noMatch} />
+							) : warning !== "" ? (
+								<Empty icon="jobs" title={w.noneKnown} />
+							) : (
+								<Empty icon="jobs" title={customer === "" ? w.none : w.noneFor(nameOf(customer))} action={<a href={href("devices")}>{t.device.allDevices}</a>}>
+									{w.noneHint}
+								</Empty>
+							)
+						}
+					</Answer>
+					{all.length >= limit && <footer>{w.newest(limit)}</footer>}
+				</Card>
+			)}
 		</div>
 	);
 }

@@ -4,11 +4,14 @@ import { refresh, usePolled } from "../../api/polled";
 import { proposals } from "../../api/proposals";
 import { useWhoami } from "../../api/queries";
 import type { Proposal } from "../../gen/proposal_pb";
-import { Machines } from "../../jobs/parts";
+import { visible } from "../../jobs/answers";
+import { Machines, whenText } from "../../jobs/parts";
 import { go, href } from "../../lib/router";
 import { useText } from "../../text";
 import { Answer } from "../../ui/Answer";
+import { OthersHidden } from "../../ui/CustomerSwitch";
 import { Confirm, Dialog } from "../../ui/Dialog";
+import { Facts } from "../../ui/Facts";
 import { List } from "../../ui/List";
 import { More } from "../../ui/More";
 import { Badge, Button, Card, Name, Time } from "../../ui/parts";
@@ -22,11 +25,13 @@ export function Proposals({ scope }: { scope: Scope }): ReactElement | null {
 	const [withEnded, setWithEnded] = useState(false);
 	const [chosen, setChosen] = useState<string>();
 	const all = useProposals(scope, true).data ?? [];
-	if (all.length === 0) {
+	const open = all.filter((p) => p.state === "open");
+	const openAnywhere = useProposals({ ...scope, customer: "" }, true).data?.filter((p) => p.state === "open") ?? [];
+	const hidden = openAnywhere.length - open.length;
+	if (all.length + hidden === 0) {
 		return null;
 	}
 
-	const open = all.filter((p) => p.state === "open");
 	const shown = withEnded ? all : open;
 	const toggle = open.length < all.length && <Button onClick={() => setWithEnded(!withEnded)}>{withEnded ? w.hideEnded : w.showEnded(all.length - open.length)}</Button>;
 	return (
@@ -47,7 +52,8 @@ export function Proposals({ scope }: { scope: Scope }): ReactElement | null {
 					)}
 				</More>
 			)}
-			{shown.length === 0 && <footer>{w.noneOpen}</footer>}
+			{shown.length + hidden === 0 && <footer>{w.noneOpen}</footer>}
+			<OthersHidden count={hidden} />
 			{chosen !== undefined && <Review id={chosen} close={() => setChosen(undefined)} />}
 		</Card>
 	);
@@ -56,11 +62,15 @@ export function Proposals({ scope }: { scope: Scope }): ReactElement | null {
 function Title({ proposal }: { proposal: Proposal }): ReactElement {
 	const w = useJobText().proposals;
 	const nameOf = useCustomerNames();
+	const when = visible(whenText({ schedule: proposal.schedule }, useJobText()));
 	return (
 		<>
-			<Name>{proposal.summary}</Name>
+			<Name>{proposal.name || proposal.summary.replace(/^script -(?= |$)/, w.unnamedScript)}</Name>
+			<div className="small">
+				<Name>{proposal.reason}</Name>
+			</div>
 			<div className="dim small">
-				<Name>{[proposal.author, proposal.customer && nameOf(proposal.customer), w.devices(proposal.devices.length)].filter(Boolean).join(" · ")}</Name>
+				<Name>{[proposal.author, proposal.customer && nameOf(proposal.customer), w.devices(proposal.devices.length), when].filter(Boolean).join(" · ")}</Name>
 			</div>
 		</>
 	);
@@ -68,7 +78,8 @@ function Title({ proposal }: { proposal: Proposal }): ReactElement {
 
 /** Shows all that a proposal would run. The signature covers the digest of exactly what is on the screen. */
 function Review({ id, close }: { id: string; close: () => void }): ReactElement {
-	const w = useJobText().proposals;
+	const jobWords = useJobText();
+	const w = jobWords.proposals;
 	const me = useWhoami().data?.technician;
 	const [isRejecting, setRejecting] = useState(false);
 	const got = usePolled(["jobs", "proposal", id], (call) => proposals.get({ id }, call), { every: 15_000 });
@@ -100,7 +111,7 @@ function Review({ id, close }: { id: string; close: () => void }): ReactElement 
 		go(href("jobs", job));
 	};
 	return (
-		<Confirm key="sign" open close={close} title={w.proposal} verb={w.sign} keep={w.later} instead={<Button onClick={() => setRejecting(true)}>{w.rejectFirst}</Button>} act={sign}>
+		<Confirm key="sign" open close={close} title={w.proposal} verb={p.schedule?.at ? jobWords.signLater : w.sign} keep={w.later} instead={<Button onClick={() => setRejecting(true)}>{w.rejectFirst}</Button>} act={sign}>
 			<Details proposal={p} />
 			<p className="small dim">{w.yours}</p>
 		</Confirm>
@@ -108,7 +119,12 @@ function Review({ id, close }: { id: string; close: () => void }): ReactElement 
 }
 
 function Details({ proposal: p }: { proposal: Proposal }): ReactElement {
-	const w = useJobText().proposals;
+	const t = useText();
+	const jobWords = useJobText();
+	const w = jobWords.proposals;
+	// The name and the time stand above in words. Every other term stays as the node lists it.
+	const isInWords = (line: string): boolean => /^(?:name|schedule\.at): /.test(line) || (Boolean(p.schedule?.at) && line.startsWith("schedule.zone: "));
+	const parts = p.parts.map((part) => (part.name === "terms" ? { ...part, lines: part.lines.filter((line) => !isInWords(line)) } : part)).filter((part) => part.lines.length > 0);
 	return (
 		<div className="stack proposal">
 			<section>
@@ -117,7 +133,13 @@ function Details({ proposal: p }: { proposal: Proposal }): ReactElement {
 					<bdi>{p.reason}</bdi>
 				</blockquote>
 			</section>
-			{p.parts.map((part) => (
+			<Facts
+				list={[
+					[t.common.name, p.name],
+					[jobWords.when, visible(whenText({ schedule: p.schedule }, jobWords))],
+				]}
+			/>
+			{parts.map((part) => (
 				<section key={part.name}>
 					<h3>{w.parts[part.name] ?? part.name}</h3>
 					<pre>{part.lines.join("\n")}</pre>

@@ -1,4 +1,5 @@
 import { memo, type ReactElement, useMemo } from "react";
+import { hintOf } from "../../api/fault";
 import type { Change, Result } from "../../gen/device_pb";
 import type { Answer } from "../../jobs/answers";
 import { Machines, Output, StateBadge } from "../../jobs/parts";
@@ -46,9 +47,9 @@ const Group = memo(function Group({ answer: a }: { answer: Answer }): ReactEleme
 			{a.reason !== "" && a.reason !== `exit code ${a.exit}` && (
 				<p>
 					<bdi className="sentence">{plain(a.reason)}</bdi>
-					{a.hint !== "" && (
+					{hintOf(a.hint) !== "" && (
 						<span className="dim">
-							{t.common.try} <code>{a.hint}</code>
+							{t.common.try} {hintOf(a.hint)}
 						</span>
 					)}
 				</p>
@@ -60,7 +61,7 @@ const Group = memo(function Group({ answer: a }: { answer: Answer }): ReactEleme
 					<Output text={a.stderr} label={w.stderr} />
 				</div>
 			)}
-			{a.fullSize > 0 && <p className="dim small">{w.shortened(bytes(a.fullSize, t.common.decimal))}</p>}
+			{a.fullSize > 0 && <p className="dim small">{(silent ? w.withheld : w.shortened)(bytes(a.fullSize, t.common.decimal))}</p>}
 			{silent && a.state === "done" && a.changes.length === 0 && a.fullSize === 0 && <p className="dim small">{w.noOutput}</p>}
 			{a.changes.length > 0 && <Changes changes={a.changes} />}
 		</li>

@@ -33,7 +33,6 @@ export const de: typeof en = {
 		untagged: (name) => `${name} hat das Tag laptop nicht bekommen. Ein Admin kann es auf der Seite des Geräts hinzufügen.`,
 		approveTitle: (name) => `Anfrage von ${name} genehmigen`,
 		anyLaptop: "Bleibt das Feld leer, wird der erste Laptop im Lager genommen.",
-		noStock: "Kein Laptop ist auf Lager. Wählen Sie eine andere Komponente, oder legen Sie unter Lager einen Laptop an.",
 		shipTitle: (name) => `An ${name} versenden`,
 		invite: "Einladung für das Gerät",
 		invites: { approval: "Tritt nach Freigabe durch einen Admin bei", direct: "Tritt ohne Freigabe bei", none: "Keine: schon Mitglied oder kann keines werden" },

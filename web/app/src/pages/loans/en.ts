@@ -32,7 +32,6 @@ export const en = {
 		untagged: (name: string) => `${name} did not get the tag laptop. An admin can add it on the device's page.`,
 		approveTitle: (name: string) => `Approve the request of ${name}`,
 		anyLaptop: "Leave this empty to take the first laptop in stock.",
-		noStock: "No laptop is in stock. Choose another component, or add a laptop under Stock.",
 		shipTitle: (name: string) => `Ship to ${name}`,
 		invite: "Invite for the machine",
 		invites: { approval: "Joins after an admin's approval", direct: "Joins without approval", none: "None: it is a member, or no computer" },

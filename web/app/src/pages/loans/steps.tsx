@@ -1,7 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type ReactElement, useState } from "react";
 import { useCustomerNames } from "../../api/customers";
-import { problemOf, Told } from "../../api/fault";
 import { loans } from "../../api/loans";
 import { useWhoami } from "../../api/queries";
 import { firstWritable, refreshRegister, useTables } from "../../api/register";
@@ -69,11 +68,7 @@ export function ApproveDialog({ loan, close }: { loan: Row; close: () => void })
 	const step = useStep();
 	const wished = loan.fields.component;
 	const [component, setComponent] = useState<Picked[]>(wished === undefined ? [] : [{ id: wished, name: loan.names[wished] ?? "" }]);
-	const submit = (): Promise<unknown> =>
-		step({ step: "approve", name: loan.id, component: component[0]?.id ?? "" }).catch((error: unknown) => {
-			const problem = problemOf(error);
-			throw problem.id.includes("/no-stock") ? new Told({ ...problem, message: w.noStock, hint: "" }) : error;
-		});
+	const submit = (): Promise<unknown> => step({ step: "approve", name: loan.id, component: component[0]?.id ?? "" });
 	return (
 		<FormDialog title={w.approveTitle(personOf(loan))} verb={w.steps.approve} close={close} submit={submit}>
 			<RowPicker label={words.field("component")} note={w.anyLaptop} table="components" customer={loan.customer} where={{ state: "in stock" }} value={component} set={setComponent} />

@@ -1,6 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import type { ReactElement } from "react";
 import { countStates, deviceSetClasses, devicesOf, isAgentless, type PolledState, polledStates } from "../../agentless/model";
+import { hintOf } from "../../api/fault";
 import { useDeviceSetSourcesOf, useListedOf } from "../../api/ofCustomer";
 import { useStatus } from "../../api/queries";
 import type { StatusResponse } from "../../gen/local_pb";
@@ -9,7 +10,7 @@ import { outageIn } from "../../lib/outage";
 import { href, hrefWith } from "../../lib/router";
 import { problemWords } from "../../text/problem";
 import { useSentences } from "../../text/sentences";
-import { Card, Dot, Note } from "../../ui/parts";
+import { Card, Details, Dot, Note } from "../../ui/parts";
 import { isWrong } from "./findings";
 import { careService } from "./queries";
 import { useText } from "./text";
@@ -112,11 +113,8 @@ export function FailedChecks(): ReactElement | null {
 				{failed.map((f) => (
 					<Note key={f.check} tone="warn">
 						<strong>{f.check}</strong>: <bdi>{detailOf(f.detail)}</bdi>
-						{f.hint !== "" && (
-							<div>
-								{t.common.try} <code>{inLanguage(f.hint)}</code>
-							</div>
-						)}
+						{hintOf(f.hint) !== "" && <div>{`${t.common.try} ${inLanguage(f.hint)}`}</div>}
+						{hintOf(f.hint) !== f.hint && <Details>{`${t.common.try} ${f.hint}`}</Details>}
 					</Note>
 				))}
 			</div>

@@ -11,6 +11,7 @@ import { href, hrefWith } from "../../lib/router";
 import { needsRenewal, stateOf, toneOf } from "../../lib/state";
 import type { Text } from "../../text";
 import { alertWords, isDown } from "../../text/alert";
+import { errorLine } from "../../text/error";
 import { problemWords } from "../../text/problem";
 import { plain } from "../../text/said";
 
@@ -185,7 +186,7 @@ function ofDoubt(alerts: Polled<ListAlertsResponse>, problems: Problem[], t: Tex
 	const finding = (what: string, next?: string): Finding[] => [{ key: "unchecked", tone: "warn", what, next, to: href("alerts") }];
 	switch (doubtOf(alerts)) {
 		case "unanswered":
-			return finding(t.fleet.unchecked, outageIn(problems) ? t.fleet.uncheckedHint : problemOf(alerts.error).message);
+			return finding(t.fleet.unchecked, outageIn(problems) ? t.fleet.uncheckedHint : errorLine(problemOf(alerts.error), t));
 		case "overdue":
 			return finding(t.fleet.notAllChecked, t.fleet.overdue);
 		case "incomplete":
@@ -202,7 +203,7 @@ const customersOf = (a: Alert): string[] => distinctCustomers([a.customer, ...a.
 function ofAlerts(alerts: Alert[], t: Text): Finding[] {
 	const keyOf = (a: Alert): string => [a.name, a.severity, ...customersOf(a).map(customerCode)].join(" ");
 	return grouped(alerts, keyOf).map(([a, ...others]) => {
-		const [what, next] = alertWords(a, t);
+		const [what, next, details] = alertWords(a, t);
 		const alone = others.length === 0;
 		// The page of alerts compares text, so a label finds them all only if all spell it alike.
 		const label = others.every((other) => other.customer === a.customer) ? a.customer : "";
@@ -210,7 +211,7 @@ function ofAlerts(alerts: Alert[], t: Text): Finding[] {
 			key: a.id,
 			tone: toneOfSeverity(a.severity),
 			what: alone ? what : t.fleet.andMore(what, others.length),
-			next,
+			next: alone && details ? `${next} (${details})` : next,
 			customers: customersOf(a),
 			where: [alone && shortSite(a.site, a.customer), a.acknowledgedBy && t.alerts.acknowledgedBy(a.acknowledgedBy)].filter(Boolean).join(" · "),
 			since: Number(a.since),

@@ -1,10 +1,12 @@
 import { type ReactElement, useState } from "react";
+import { useCustomerNames } from "../../api/customers";
 import { acceptances } from "../../api/patches";
 import { refresh } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
 import type { MachineVulnerabilities, VulnerabilityFinding } from "../../gen/vulnerability_pb";
 import { useTask } from "../../jobs/Act";
 import { useAct } from "../../lib/act";
+import { distinctCustomers } from "../../lib/customer";
 import { manages } from "../../lib/manages";
 import { useLanguage } from "../../lib/settings";
 import { dayOf } from "../../lib/time";
@@ -13,6 +15,7 @@ import { word } from "../../text/word";
 import { Dialog } from "../../ui/Dialog";
 import { Facts } from "../../ui/Facts";
 import { FormDialog } from "../../ui/FormDialog";
+import { More } from "../../ui/More";
 import { Button, Fault, Name, TextField } from "../../ui/parts";
 import { Select } from "../../ui/Select";
 import { FixPlan, firstNames } from "./FixPlan";
@@ -97,16 +100,37 @@ function AcceptDialog({ cve, machines, close }: { cve: string; machines: Machine
 	const w = useJobText().vulnerabilities;
 	const [days, setDays] = useState("90");
 	const [reason, setReason] = useState("");
+	const nameOf = useCustomerNames();
+	// A risk is accepted for each customer in turn, so the machines of several begin unticked.
+	const [ids, setIds] = useState(distinctCustomers(machines.map((m) => m.customer || "-")).length > 1 ? [] : machines.map((m) => m.id));
+	const chosen = machines.filter((m) => ids.includes(m.id));
 	const accept = async (): Promise<void> => {
 		const until = BigInt(Date.now() + Number(days) * dayMs);
-		await acceptances.accept({ cve, selector: selectorOf(machines), until, reason: reason.trim() });
+		await acceptances.accept({ cve, selector: selectorOf(chosen), until, reason: reason.trim() });
 		await refresh("vulnerabilities");
 	};
 	return (
-		<FormDialog title={w.acceptTitle(cve)} verb={w.accept} close={close} submit={accept}>
-			<p>
-				{w.acceptWhat} <Name className="whole">{firstNames(machines.map((m) => m.device))}</Name>
-			</p>
+		<FormDialog title={w.acceptTitle(cve)} verb={w.accept} close={close} submit={accept} waiting={chosen.length === 0}>
+			<fieldset className="stack">
+				<legend>{w.acceptWhat}</legend>
+				{machines.length > 1 && (
+					<div>
+						<Button slim onClick={() => setIds(chosen.length < machines.length ? machines.map((m) => m.id) : [])}>
+							{chosen.length < machines.length ? t.edit.all(machines.length) : t.edit.none}
+						</Button>
+					</div>
+				)}
+				<More rows={machines} first={20}>
+					{(rows) =>
+						rows.map((m) => (
+							<label key={m.id} className="check">
+								<input type="checkbox" checked={ids.includes(m.id)} onChange={(e) => setIds(e.target.checked ? [...ids, m.id] : ids.filter((id) => id !== m.id))} />
+								<Name className="whole">{[m.device, nameOf(m.customer)].filter(Boolean).join(" · ")}</Name>
+							</label>
+						))
+					}
+				</More>
+			</fieldset>
 			<Select label={w.duration} value={days} set={setDays} options={acceptanceDays.map((n) => [String(n), w.days(n)])} />
 			<TextField label={t.common.reason} note={t.common.reasonNote} value={reason} set={setReason} required maxLength={200} spellCheck autoFocus />
 		</FormDialog>

@@ -1,6 +1,6 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
 import { problemOf } from "../../api/fault";
-import { useDevices } from "../../api/queries";
+import { useDevices, useMine } from "../../api/queries";
 import { refreshRegister, useMayWrite, useTables } from "../../api/register";
 import type { Assessment, AssessmentQuestion } from "../../gen/assess_pb";
 import { useAct } from "../../lib/act";
@@ -177,7 +177,8 @@ function Probe({ of, found }: { of: Assessment; found: (question: AssessmentQues
 	const w = useText().questions;
 	const [device, setDevice] = useState("");
 	const { busy, error, run } = useAct();
-	const machines = (useDevices().data ?? []).filter((d) => d.online && d.role !== "client" && ["", of.component?.customer].includes(customerCode(d.customer)));
+	const reached = new Set(useMine().data?.places.map((p) => p.device));
+	const machines = (useDevices().data ?? []).filter((d) => d.online && !(d.monitored && !reached.has(d.id)) && d.role !== "client" && ["", of.component?.customer].includes(customerCode(d.customer)));
 	if (of.address === "") {
 		return <p className="small dim">{w.noAddress}</p>;
 	}

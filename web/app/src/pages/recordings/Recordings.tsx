@@ -1,14 +1,15 @@
 import { type ReactElement, useEffect, useState } from "react";
-import { useWhoami } from "../../api/queries";
+import { useStatus, useWhoami } from "../../api/queries";
 import type { ListRecordingsResponse, Recording } from "../../gen/recordings_pb";
 import { customerSelector, useCustomer } from "../../lib/customer";
 import { later } from "../../lib/later";
+import { outageIn } from "../../lib/outage";
 import { go, href, hrefWith, useRoute } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
 import { dayAndMinute, lasted } from "../../lib/time";
 import { word } from "../../text/word";
 import { type Cell, List } from "../../ui/List";
-import { Button, Card, Empty, Fault, Loading, Name, Note, PageHead, Search } from "../../ui/parts";
+import { Button, Card, Empty, Fault, Loading, Name, Note, Outage, PageHead, Search } from "../../ui/parts";
 import { Waiting } from "../../ui/Waiting";
 import { page } from "./page";
 import { useRecordings } from "./queries";
@@ -56,7 +57,7 @@ function SearchForm({ search }: { search: string }): ReactElement {
 			role="search"
 			onSubmit={(e) => {
 				e.preventDefault();
-				go(hrefWith("recordings", { search: text || undefined }));
+				go(hrefWith("recordings", { search: text.trim() || undefined }));
 			}}
 		>
 			<Search value={text} set={setText} label={w.search} />
@@ -68,6 +69,7 @@ function SearchForm({ search }: { search: string }): ReactElement {
 function Found({ search }: { search: string }): ReactElement {
 	const w = useText().recordings;
 	const { data, error, hasNextPage, isFetching, fetchNextPage, refetch } = useRecordings(customerSelector(useCustomer()), search);
+	const outage = outageIn(useStatus().data?.problems);
 	const pages = data?.pages ?? [];
 	const rows = pages.flatMap((p) => p.recordings);
 	const left = pages.at(-1)?.left ?? 0;
@@ -80,7 +82,7 @@ function Found({ search }: { search: string }): ReactElement {
 	const searching = search !== "" && (goesOn || isFetching);
 	return (
 		<>
-			{error !== null && <Fault error={error} again={() => void refetch()} />}
+			{error !== null && (outage ? <Outage problem={outage} again={() => void refetch()} /> : <Fault error={error} again={() => void refetch()} />)}
 			<Unread pages={pages} />
 			{rows.length > 0 && (
 				<Card flush>
@@ -91,7 +93,7 @@ function Found({ search }: { search: string }): ReactElement {
 			{search === "" && data === undefined && error === null && <Loading />}
 			{rows.length === 0 && data !== undefined && !searching && !goesOn && error === null && (
 				<Card>
-					<Empty icon={page.icon} title={search === "" ? w.empty : w.notFound}>
+					<Empty icon={page.icon} title={search === "" ? w.empty : w.notFound} action={search === "" && <a href={href("access")}>{w.toAccess}</a>}>
 						{search === "" ? w.emptyHint : w.notFoundHint}
 					</Empty>
 				</Card>

@@ -26,7 +26,7 @@ export function Export({ query }: { query: RowQuery }): ReactElement {
 	return (
 		<Menu items={(["xlsx", "csv"] as const).map((format) => ({ label: t.rowList[format], act: () => void run(() => save(format).catch(complain)) }))}>
 			<Button icon="save" disabled={busy}>
-				<span>{t.rowList.export}</span>
+				{t.rowList.export}
 			</Button>
 		</Menu>
 	);

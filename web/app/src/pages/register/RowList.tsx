@@ -113,13 +113,13 @@ export function RowList({ table: name }: { table: string }): ReactElement {
 						<>
 							{!writes && <Badge>{t.rowList.readOnly}</Badge>}
 							<Button icon="sessions" onClick={() => setDialog("history")}>
-								<span>{t.rowHistory.title}</span>
+								{t.rowHistory.title}
 							</Button>
 							<Export query={request} />
 							{writes && (
 								<>
 									<Button icon="upload" onClick={() => chooser.current?.click()}>
-										<span>{t.rowList.import}</span>
+										{t.rowList.import}
 									</Button>
 									<Button look="main" icon="plus" onClick={() => setDialog("add")}>
 										{t.register.add(words.one(name))}
@@ -233,11 +233,14 @@ function Rows({ table, rows, sort, setSort }: { table: Table | undefined; rows: 
 	if (table === undefined) {
 		cells.push({ header: t.rowList.table, cell: (row) => words.one(row.table) });
 	}
-	for (const [i, field] of table?.fields.filter((f) => f.listed && f.key !== "name").entries() ?? []) {
+	const fields = table?.fields.filter((f) => f.listed && f.key !== "name") ?? [];
+	// A phone has room for three, so it gets the first that are filled in.
+	const onPhone = fields.filter((f) => rows.some((row) => row.fields[f.key] || factOf(row, f.key))).slice(0, 3);
+	for (const [i, field] of fields.entries()) {
 		cells.push({
 			header: words.field(field.key),
 			sort: sortBy(field.key),
-			hide: i > 3 ? "m" : i > 0 ? "s" : undefined,
+			hide: onPhone.includes(field) ? undefined : i > 3 ? "m" : "s",
 			cell: (row) => (row.fields[field.key] ? <RowValue {...{ row, field }} /> : <Name className="dim">{words.value(field.type, factOf(row, field.key))}</Name>),
 		});
 	}

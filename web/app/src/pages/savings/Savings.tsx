@@ -9,6 +9,7 @@ import { useLanguage } from "../../lib/settings";
 import { useWords } from "../../text/register";
 import { RegisterAnswer } from "../../ui/Freshness";
 import { Meter } from "../../ui/Meter";
+import { NodeText } from "../../ui/NodeText";
 import { Card, Note, PageHead } from "../../ui/parts";
 import { ReportDownloads } from "../../ui/ReportDownloads";
 import { Findings } from "./Findings";
@@ -29,7 +30,9 @@ export default function Savings(): ReactElement {
 						{report.unchecked.length > 0 && (
 							<Note tone="warn">
 								{report.unchecked.map((sentence) => (
-									<div key={sentence}>{sentence}</div>
+									<div key={sentence}>
+										<NodeText text={sentence} />
+									</div>
 								))}
 							</Note>
 						)}

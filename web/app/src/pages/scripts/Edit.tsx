@@ -33,13 +33,15 @@ export function Edit({ page, draft, newest }: { page: string; draft: Draft; newe
 	const leave = (to: string | undefined): void => (go(to === undefined ? href("scripts") : href("scripts", to)), setDraft(page, undefined));
 	const save = async (): Promise<void> => {
 		const { name, extension, text, base } = draft;
+		let stored: string;
 		try {
 			const put = await scripts.put({ name, file: name + extension, text: new TextEncoder().encode(text), ifVersion: BigInt(base), takeOver, customer });
-			say(put.outcome === "unchanged" ? l.unchanged : l.saved(String(put.script?.version), name));
+			stored = put.script?.name ?? name;
+			say(put.outcome === "unchanged" ? l.unchanged : l.saved(String(put.script?.version), stored));
 		} finally {
 			await refresh("scripts");
 		}
-		leave(name);
+		leave(stored);
 	};
 	return (
 		<form className="page" onSubmit={(e) => (e.preventDefault(), void run(save))}>

@@ -17,6 +17,7 @@ import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
 import { Facts } from "../../ui/Facts";
 import { List } from "../../ui/List";
+import { NodeText } from "../../ui/NodeText";
 import { Badge, Button, Card, Command, Empty, Name, Note, PageHead, Time } from "../../ui/parts";
 import { drafts, fresh, setDraft } from "./draft";
 import { Edit, Views } from "./Edit";
@@ -96,7 +97,7 @@ function Version({ script, newest, versions }: { script: LibraryScript; newest: 
 			<Caveats />
 			{script.warning !== "" && (
 				<Note tone="warn">
-					<bdi className="sentence">{script.warning}</bdi>
+					<NodeText text={script.warning} />
 				</Note>
 			)}
 			{script.problem !== "" && (

@@ -1,5 +1,4 @@
 import { type ReactElement, useState } from "react";
-import { api } from "../../api/clients";
 import { refresh, usePolled } from "../../api/polled";
 import { ownerWord, useReadsRegister } from "../../api/register";
 import { secretService } from "../../api/secrets";
@@ -20,9 +19,9 @@ export function SecretForm({ me, old, close }: { me: string; old?: Secret; close
 	const audience = useFirstAudience();
 	const chosen = useCustomer() || audience;
 	const readsRegister = useReadsRegister();
-	const people = usePolled(["secret readers"], (call) => api.node.technicians({}, call), { every: 30_000 });
 	const [name, setName] = useState(old?.name ?? "");
 	const [customer, setCustomer] = useState(old?.customer ?? chosen);
+	const people = usePolled(["secrets", "readers", customer], (call) => secretService.list({ customer: ownerWord(customer) }, call), { every: 30_000 });
 	const [component, setComponent] = useState<Picked[]>(old?.component ? [{ id: old.component, name: old.componentName }] : []);
 	const [note, setNote] = useState(old?.note ?? "");
 	const [password, setPassword] = useState("");
@@ -31,7 +30,7 @@ export function SecretForm({ me, old, close }: { me: string; old?: Secret; close
 	// Without a choice the node applies its default, which the box shows.
 	const [recovery, setRecovery] = useState<boolean>();
 	const recoveryByDefault = Number(needs) > 1 ? old !== undefined && old.needs > 1 && ["sealed", "replaced"].includes(old.recovery) : old?.recovery !== "";
-	const names = people.data?.technicians.filter((t) => !t.revoked && (t.until === 0n || Number(t.until) * 1000 > Date.now())).map((t) => t.name) ?? [];
+	const names = people.data?.possibleReaders ?? [];
 	const save = async (): Promise<void> => {
 		const id = component[0]?.id ?? "";
 		const saved = await secretService.save({
@@ -47,7 +46,7 @@ export function SecretForm({ me, old, close }: { me: string; old?: Secret; close
 			recovery: recovery ?? (Number(needs) > 1 && recoveryByDefault && old?.recovery === "sealed" ? true : undefined),
 		});
 		await refresh("secrets");
-		say(saved.unsealedBecause ? w.unsealed(name) : w.saved(name));
+		say(saved.unsealedBecause ? w.unsealed(saved.name) : w.saved(saved.name));
 	};
 	return (
 		<FormDialog title={old ? w.editTitle(name) : w.add} verb={w.save} close={close} submit={save} waiting={readers.length === 0}>

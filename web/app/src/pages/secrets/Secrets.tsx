@@ -2,15 +2,17 @@ import { type ReactElement, useState } from "react";
 import { useCustomerNames } from "../../api/customers";
 import { refresh } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
+import { useRights } from "../../api/rights";
 import { secretService, useSecrets } from "../../api/secrets";
 import type { Secret } from "../../gen/secrets_pb";
 import { useCustomer } from "../../lib/customer";
+import { finder } from "../../lib/filter";
 import { useTitle } from "../../lib/page";
 import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
 import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
-import { Badge, Button, Card, Empty, Name, Note, PageHead, Search, Time } from "../../ui/parts";
+import { Badge, Button, Card, Details, Empty, Name, Note, PageHead, Search, Time } from "../../ui/parts";
 import { page } from "./page";
 import { Reveal } from "./Reveal";
 import { SecretForm } from "./SecretForm";
@@ -22,6 +24,7 @@ type Action = "edit" | "remove" | "open" | "pass" | "sealAgain";
 export default function Secrets(): ReactElement {
 	const w = useText().secrets;
 	const customer = useCustomer();
+	const mayAdd = useRights().works(customer || undefined);
 	const nameOf = useCustomerNames();
 	const who = useWhoami().data;
 	const me = who?.technician ?? "";
@@ -80,9 +83,11 @@ export default function Secrets(): ReactElement {
 				title={useTitle(page)}
 				sub={w.sub}
 				actions={
-					<Button look="main" onClick={() => setDoing({ what: "add" })}>
-						{w.add}
-					</Button>
+					mayAdd && (
+						<Button look="main" onClick={() => setDoing({ what: "add" })}>
+							{w.add}
+						</Button>
+					)
 				}
 			/>
 			<Answer of={answer}>
@@ -91,9 +96,9 @@ export default function Secrets(): ReactElement {
 						{freshness?.stale && (
 							<Note tone="warn">
 								{w.stale} <Time ms={Number(freshness.confirmed)} />
-								<div className="small">
+								<Details>
 									<bdi>{freshness.stale}</bdi>
-								</div>
+								</Details>
 							</Note>
 						)}
 						{freshness && freshness.unheard.length > 0 && <Note tone="warn">{w.unheard(freshness.unheard.join(", "))}</Note>}
@@ -104,7 +109,7 @@ export default function Secrets(): ReactElement {
 									{w.noneHint}
 								</Empty>
 							) : (
-								<More rows={secrets.filter((s) => secrets.length <= 10 || `${s.name} ${about(s)}`.toLowerCase().includes(search.toLowerCase()))} first={100}>
+								<More rows={secrets.filter((s) => secrets.length <= 10 || finder(search)(`${s.name} ${about(s)}`))} first={100}>
 									{(rows) => <List rows={rows} id={(s) => s.name} cells={cells} />}
 								</More>
 							)}

@@ -1,11 +1,13 @@
 import { Tabs } from "radix-ui";
 import { type ReactElement, useMemo } from "react";
 import { useAudit, useSessions, useWhoami } from "../../api/queries";
+import { titleOf } from "../../jobs/state";
 import { useCustomer } from "../../lib/customer";
 import { useNarrow } from "../../lib/narrow";
 import { go, href, useRoute } from "../../lib/router";
 import { type Past, pastSessions } from "../../lib/sessions";
 import { lasted } from "../../lib/time";
+import { useJobText } from "../../text/jobs";
 import { rightWord } from "../../text/rights";
 import { ActiveSessions } from "../../ui/ActiveSessions";
 import { partyName } from "../../ui/AuditLines";
@@ -66,9 +68,11 @@ function History(): ReactElement {
 	const narrow = useNarrow();
 	const rows = useMemo(() => pastSessions(audit.data?.records ?? []), [audit.data]);
 	const live = useSessions().data;
+	const admin = useWhoami().data?.admin;
 	const columns = useMemo((): Column<Past>[] => {
 		const who = (r: Past): string => r.first.actors.map(partyName).join(", ");
 		const device = (r: Past): string => partyName(r.first.target);
+		const ending = ({ endedBy: by, cause }: Past): string => (by ? [t.sessions.endedBy(by.actors.map(partyName).join(", ")), by.reason].filter(Boolean).join(": ") : cause);
 		const running = new Set(live?.map((s) => s.id));
 		return [
 			{
@@ -79,9 +83,16 @@ function History(): ReactElement {
 					r.recording === undefined ? (
 						<Time ms={Number(r.first.time)} />
 					) : (
-						<a href={href("recordings", r.recording)} title={t.common.playRecording}>
+						<span className="bar">
 							<Time ms={Number(r.first.time)} />
-						</a>
+							{admin ? (
+								<a className="btn slim" href={href("recordings", r.recording)} title={t.common.playRecording}>
+									{t.sessions.play}
+								</a>
+							) : (
+								<Badge>{t.common.recorded}</Badge>
+							)}
+						</span>
 					),
 			},
 			{
@@ -117,9 +128,9 @@ function History(): ReactElement {
 						"–"
 					),
 			},
-			{ id: "more", header: t.audit.detail, hide: "m", cell: (r) => <Name>{[r.first.reason, r.cause].filter(Boolean).join(" · ")}</Name> },
+			{ id: "more", header: t.audit.detail, hide: "m", cell: (r) => <Detail reason={r.first.reason} ending={ending(r)} /> },
 		];
-	}, [t, narrow, live]);
+	}, [t, narrow, live, admin]);
 	return (
 		<section className="card fill tall-list">
 			<Await query={audit} of="controllers">
@@ -141,4 +152,15 @@ function History(): ReactElement {
 			</Await>
 		</section>
 	);
+}
+
+/** How a device's record names the job that it has run. */
+const jobInReason = /job (\w+) \(work \w+\): (.*)$/s;
+
+/** Why a session was opened and how it ended. A job's run leads to the job. */
+function Detail({ reason, ending }: { reason: string; ending: string }): ReactElement {
+	const w = useJobText();
+	const [, id, summary = ""] = jobInReason.exec(reason) ?? [];
+	const text = <Name>{[reason.replace(jobInReason, () => titleOf({ summary }, w)), ending].filter(Boolean).join(" · ")}</Name>;
+	return id === undefined ? text : <a href={href("jobs", id)}>{text}</a>;
 }

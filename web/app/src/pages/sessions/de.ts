@@ -7,6 +7,8 @@ export const de: Words = {
 		everywhere: "Wer ist wo",
 		nobodyOn: (n) => (n === 1 ? "Keine Sitzungen auf dem einen Gerät, das geantwortet hat" : `Keine Sitzungen auf den ${n} Geräten, die geantwortet haben`),
 		unknownOn: (n, why) => `Unbekannt auf ${n === 1 ? "1 Gerät" : `${n} Geräten`}: ${why}`,
+		play: "Abspielen",
+		endedBy: (admin) => `von ${admin} beendet`,
 		unknownWhy: { offline: "offline", silent: "keine Antwort", "no-access": "die Richtlinie gibt Ihnen keinen Zugriff", failed: "ein Fehler auf dem Gerät" },
 		endAnothers: (who, device) => `Die Sitzung von ${who} auf ${device} endet mit den Programmen darin. Die Person erfährt, wer sie beendet hat, und das Protokoll hält es fest.`,
 		join: "Beitreten",

@@ -5,6 +5,8 @@ export const en = {
 		everywhere: "Who is where",
 		nobodyOn: (n: number) => `No sessions on the ${n === 1 ? "one machine" : `${n} machines`} that answered`,
 		unknownOn: (n: number, why: string) => `Unknown on ${n === 1 ? "1 machine" : `${n} machines`}: ${why}`,
+		play: "Play",
+		endedBy: (admin: string) => `ended by ${admin}`,
 		unknownWhy: { offline: "offline", silent: "no answer", "no-access": "the policy gives you no access", failed: "an error there" },
 		endAnothers: (who: string, device: string) => `The session of ${who} on ${device} ends, with the programs in it. They are told who ended it, and the audit log records it.`,
 		join: "Join",

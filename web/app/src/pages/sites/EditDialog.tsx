@@ -86,6 +86,11 @@ function Effect({ effect: e }: { effect: EditSiteResponse }): ReactElement {
 	return (
 		<>
 			{e.replaces && <Note tone="warn">{t.sites.replaces}</Note>}
+			{e.unroutedHosts.length > 0 && (
+				<Note tone="warn">
+					<bdi>{t.sites.unrouted(e.unroutedHosts.join(", "))}</bdi>
+				</Note>
+			)}
 			{lines.length === 0 ? (
 				<Note tone="ok">{t.edit.sameAccess}</Note>
 			) : (

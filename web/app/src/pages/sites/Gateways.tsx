@@ -3,11 +3,11 @@ import { useWhoami } from "../../api/queries";
 import type { Gateway, Site } from "../../gen/site_pb";
 import { href } from "../../lib/router";
 import { millis } from "../../lib/time";
-import { StateBadge } from "../../site/parts";
+import { InviteGateway, StateBadge } from "../../site/parts";
 import { problemWords } from "../../text/problem";
 import { word } from "../../text/word";
 import { Icon } from "../../ui/Icon";
-import { Badge, Card, Command, Name, Note } from "../../ui/parts";
+import { Badge, Card, Name, Note } from "../../ui/parts";
 import { pathWord } from "../../ui/Path";
 import { useText } from "./text";
 
@@ -23,7 +23,7 @@ export function Gateways({ site }: { site: Site }): ReactElement {
 			<Card title={w.gateways}>
 				<div className="stack">
 					<p className="dim">{w.noGateway}</p>
-					{who?.admin && <Command text={`warren invite --role gateway --site '${site.name.replaceAll("'", "'\\''")}'`} />}
+					{who?.admin && <InviteGateway />}
 				</div>
 			</Card>
 		);

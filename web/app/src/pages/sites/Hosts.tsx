@@ -48,7 +48,7 @@ export function Hosts({ site }: { site: Site }): ReactElement {
 						header: t.common.name,
 						cell: (h) => (
 							<>
-								<a href={hostPage(hostName(site, h))}>
+								<a className="site-host" href={hostPage(hostName(site, h))}>
 									<strong className="site-address name whole">{h.name}</strong>
 								</a>
 								{h.virtual !== "" && <div className="dim small site-address hide-s">{h.dnsName}</div>}
@@ -84,7 +84,7 @@ function Actions({ site, host, open }: { site: Site; host: Host; open: (action: 
 	const down = site.gateways.length === 0 || healthOf(site) === "offline";
 	const button = (icon: IconName, label: string, act: () => void): ReactElement => (
 		<Button slim icon={icon} aria-label={label} disabled={down} onClick={act}>
-			<span className="hide-s">{label}</span>
+			{label}
 		</Button>
 	);
 	const desktop = href("devices", name, "desktop") + (allows(host.verbs, "control") ? "" : "?view");

@@ -10,9 +10,9 @@ import { shortSite, useCustomer } from "../../lib/customer";
 import { useTitle } from "../../lib/page";
 import { href } from "../../lib/router";
 import { healthOf, toneOfState, withStates } from "../../site/model";
-import { Rows, StateBadge } from "../../site/parts";
+import { InviteGateway, Rows, StateBadge } from "../../site/parts";
 import { CustomerLink } from "../../ui/CustomerLink";
-import { Await, Card, Command, Empty, Fault, Name, PageHead } from "../../ui/parts";
+import { Await, Card, Empty, Fault, Name, PageHead } from "../../ui/parts";
 import { page } from "./page";
 import { useLiveSites } from "./queries";
 import { SitePage } from "./SitePage";
@@ -52,7 +52,7 @@ function SiteList(): ReactElement {
 					words={(s) => [s.name, s.label, customerName(customerOf(s)), gateways(s), prefixes(s)].join(" ")}
 					filter={w.filter}
 					empty={
-						<Empty icon="sites" title={w.empty} action={admin && <Command text="warren invite --role gateway --site Paris" />}>
+						<Empty icon="sites" title={w.empty} action={admin && <InviteGateway />}>
 							{w.emptyHint}
 						</Empty>
 					}

@@ -25,6 +25,7 @@ export const de: Words = {
 		modes: { kernel: "Kernel-Modus", userspace: "Userspace-Modus" },
 		policyName: "Name in der Richtlinie",
 		actions: "Aktionen",
+		unrouted: (hosts) => `Diese Hosts verlieren ihre virtuelle Adresse und ihren Namen im DNS: ${hosts}.`,
 		replaces: "Das gibt es an diesem Standort schon. Ihre Angaben ersetzen die bisherigen Einstellungen.",
 		unchanged: "Dadurch würde sich nichts ändern.",
 		saved: (name) => `${name} geändert`,

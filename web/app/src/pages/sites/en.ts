@@ -25,6 +25,7 @@ export const en = {
 		modes: { kernel: "kernel mode", userspace: "userspace mode" },
 		policyName: "Name in the policy",
 		actions: "Actions",
+		unrouted: (hosts: string) => `These hosts lose their virtual address and their name in DNS: ${hosts}.`,
 		replaces: "The site has this already. What you have filled in replaces its settings.",
 		unchanged: "This would change nothing.",
 		saved: (name: string) => `${name} updated`,

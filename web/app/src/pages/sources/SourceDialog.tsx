@@ -1,5 +1,6 @@
-import { type ReactElement, useId, useState } from "react";
+import { type ReactElement, useEffect, useId, useState } from "react";
 import { Trial } from "../../agentless/Trial";
+import { problemOf } from "../../api/fault";
 import { refresh } from "../../api/polled";
 import { useSitesOf } from "../../api/ofCustomer";
 import { useDevices } from "../../api/queries";
@@ -10,6 +11,8 @@ import type { TryResponse } from "../../gen/sources_pb";
 import type { SourceStatus } from "../../gen/status_pb";
 import { Check } from "../../jobs/fields";
 import { useAct } from "../../lib/act";
+import { finder } from "../../lib/filter";
+import { word } from "../../text/word";
 import { CustomerField } from "../../ui/CustomerField";
 import { Dialog } from "../../ui/Dialog";
 import { Button, Fault, Note, TextField } from "../../ui/parts";
@@ -18,6 +21,21 @@ import { say } from "../../ui/toast";
 import { OptionField, SecretField } from "./fields";
 import { blank, type Form, formOf, hasSecondLine, intervalsOf, isUsual, requestOf, usualEvery } from "./form";
 import { useText } from "./text";
+
+/** The field that an error is about, by its code. */
+const fieldOfCode: Record<string, string> = {
+	"bad-target": "target",
+	"bad-name": "name",
+	"name-in-use": "name",
+	"exists-already": "name",
+	"no-poller": "pollers",
+	"bad-poller": "pollers",
+	"no-device": "pollers",
+	"site-of-other": "site",
+	"bad-tag": "tags",
+	"secret-missing": "secret",
+	"secret-bound": "secret",
+};
 
 const reveal = (e: HTMLElement | null): void => e?.scrollIntoView({ block: "nearest" });
 
@@ -39,11 +57,19 @@ export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: Sourc
 		setForm({ ...form, ...change });
 		forget();
 	};
-	const field = (key: "target" | "name" | "site" | "pollers" | "tags" | "customer") => ({ value: form[key], set: (value: string) => set({ [key]: value }) });
+	const said = error === null ? undefined : problemOf(error).said;
+	const wrongField = said && word(fieldOfCode, said.code);
+	const wrongOption = said?.code === "bad-option" ? said.args[0] : undefined;
+	useEffect(() => {
+		const wrong = document.getElementById(id)?.querySelector<HTMLElement>("[aria-invalid=true]");
+		wrong?.closest("details")?.setAttribute("open", "");
+		wrong?.focus({ preventScroll: true });
+	}, [id, error]);
+	const field = (key: "target" | "name" | "site" | "pollers" | "tags" | "customer") => ({ value: form[key], set: (value: string) => set({ [key]: value }), "aria-invalid": key === wrongField });
 	const options = (usual: boolean): ReactElement[] =>
 		kind.options
 			.filter((o) => isUsual(o, before?.options ?? {}) === usual)
-			.map((o) => <OptionField key={o.name} option={o} value={form.options[o.name] ?? ""} set={(value) => set({ options: { ...form.options, [o.name]: value } })} />);
+			.map((o) => <OptionField key={o.name} option={o} isWrong={o.name === wrongOption} value={form.options[o.name] ?? ""} set={(value) => set({ options: { ...form.options, [o.name]: value } })} />);
 
 	const test = async (): Promise<void> => {
 		setTrial({ of: form });
@@ -51,8 +77,8 @@ export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: Sourc
 	};
 	const save = async (): Promise<void> => {
 		setTrial(undefined);
-		await sourceService.save(requestOf(form, kind, revision));
-		say(w.saved(form.name.trim()));
+		const name = (await sourceService.save(requestOf(form, kind, revision))).source?.name ?? "";
+		say(name === form.name.trim() ? w.saved(name) : w.savedAs(name));
 		await refresh("agentless");
 		props.close();
 	};
@@ -105,7 +131,7 @@ export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: Sourc
 				<Suggestions id={`${id}-sites`} names={sites.map((s) => shortSite(s.name, form.customer))} typed={form.site} />
 				<Suggestions id={`${id}-pollers`} names={members.filter((d) => !d.revoked && d.ownership !== "byod" && d.role !== "client" && (d.os || "linux") === "linux").map((d) => d.name)} typed={form.pollers} />
 				{options(true)}
-				{kind.secret !== "" && !form.dropSecret && <SecretField kind={kind} stored={before?.secret !== undefined} value={form.secret} set={(secret) => set({ secret })} />}
+				{kind.secret !== "" && !form.dropSecret && <SecretField kind={kind} stored={before?.secret !== undefined} isWrong={wrongField === "secret"} value={form.secret} set={(secret) => set({ secret })} />}
 				{hasSecondLine(kind, form) && <TextField type="password" autoComplete="new-password" label={w.second} note={w.secondNote} value={form.second} set={(second) => set({ second })} />}
 				{before?.secret && !kind.needsSecret && <Check label={w.dropSecret} checked={form.dropSecret} set={(dropSecret) => set({ dropSecret })} />}
 				{options(false).length > 0 && (
@@ -151,7 +177,7 @@ function Suggestions({ id, names, typed }: { id: string; names: string[]; typed:
 	return (
 		<datalist id={id}>
 			{names
-				.filter((name) => name.toLowerCase().includes(typed.toLowerCase()))
+				.filter(finder(typed))
 				.slice(0, 50)
 				.map((name) => (
 					<option key={name} value={name} />

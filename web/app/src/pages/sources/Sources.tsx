@@ -3,10 +3,12 @@ import { type ReactElement, useMemo, useState } from "react";
 import { countStates, listOf, deviceSetSourceOf, polledState, polledStates, toneOfPolled } from "../../agentless/model";
 import { PolledBadge } from "../../agentless/parts";
 import { TestDialog } from "../../agentless/Trial";
+import { useCustomerNames } from "../../api/customers";
 import { useIsTechnician } from "../../api/fleet";
 import { refresh } from "../../api/polled";
 import { useStatus, useWhoami } from "../../api/queries";
-import { sourceService, useSources } from "../../api/sources";
+import { useRights } from "../../api/rights";
+import { delegatedTo, sourceService, useSources } from "../../api/sources";
 import type { SourceStatus } from "../../gen/status_pb";
 import { useOfCustomer } from "../../lib/customer";
 import { Haystack } from "../../lib/filter";
@@ -115,8 +117,7 @@ function Editing({ adding, listed }: { adding: boolean; listed: SourceStatus | u
 }
 
 const nameOf = (s: SourceStatus): string => s.source?.name ?? "";
-const delegatedTo = (s: SourceStatus): string => (s.source?.delegated ? s.source.customer : "");
-const words = new Haystack<SourceStatus>(({ source: s, state, poller }) => [s?.name, s?.kind, s?.target, s?.site, s?.customer, state, poller, ...(s?.tags.map((tag) => `tag:${tag}`) ?? [])].join("\n"));
+const wordsOf = ({ source: s, state, poller }: SourceStatus): string => [s?.name, s?.kind, s?.target, s?.site, s?.customer, state, poller, ...(s?.tags.map((tag) => `tag:${tag}`) ?? [])].join("\n");
 const urgency = (s: SourceStatus): number => ["online", "unknown", "offline"].indexOf(polledState(s.state));
 
 function State({ source: s }: { source: SourceStatus }): ReactElement {
@@ -152,12 +153,15 @@ function Counts({ source }: { source: SourceStatus }): ReactElement {
 }
 
 function Table({ sources, first, outage }: { sources: SourceStatus[]; first: string; outage: boolean }): ReactElement {
+	const rights = useRights();
 	const t = useText();
 	const w = t.sources;
 	const [filter, setFilter] = useState(first);
 	const [open, setOpen] = useState<{ action: "test" | "remove"; name: string }>();
 	const close = (): void => setOpen(undefined);
-	const rows = useMemo(() => sources.filter(words.matcher(filter)).sort((a, b) => urgency(b) - urgency(a)), [sources, filter]);
+	const customerName = useCustomerNames();
+	const words = useMemo(() => new Haystack((s: SourceStatus) => [wordsOf(s), t.state[polledState(s.state)], customerName(s.source?.customer ?? "")].join("\n")), [t, customerName]);
+	const rows = useMemo(() => sources.filter(words.matcher(filter)).sort((a, b) => urgency(b) - urgency(a)), [sources, words, filter]);
 	const remove = (name: string): Promise<void> => sourceService.remove({ name }).then(() => refresh("agentless"));
 	const kinds = useKinds().data;
 	const hasDeviceSet = (s: SourceStatus | undefined): boolean => kinds?.some((k) => k.many && k.name === s?.source?.kind) ?? false;
@@ -212,9 +216,11 @@ function Table({ sources, first, outage }: { sources: SourceStatus[]; first: str
 									acts: true,
 									cell: (s) => (
 										<div className="row-acts site-acts">
-											<Button slim icon="refresh" aria-label={t.agentless.testIt(nameOf(s))} disabled={outage} onClick={() => setOpen({ action: "test", name: nameOf(s) })}>
-												<span className="hide-s">{t.agentless.test}</span>
-											</Button>
+											{rights.works(s.source?.customer) && (
+												<Button slim icon="refresh" aria-label={t.agentless.testIt(nameOf(s))} disabled={outage} onClick={() => setOpen({ action: "test", name: nameOf(s) })}>
+													{t.agentless.test}
+												</Button>
+											)}
 											<EditButton customer={delegatedTo(s)} icon="pencil" label={t.edit.title(nameOf(s))} onClick={() => go(hrefWith("sources", { q: first || undefined, edit: nameOf(s) }))} />
 											<EditButton customer={delegatedTo(s)} icon="trash" label={w.removeIt(nameOf(s))} onClick={() => setOpen({ action: "remove", name: nameOf(s) })} />
 										</div>

@@ -18,9 +18,9 @@ export const helps: Record<string, string> = {
 
 	"a credentials file of the AWS CLI": "eine credentials-Datei der AWS CLI",
 	"an API token, as USER@REALM!NAME=SECRET": "ein API-Token in der Form USER@REALM!NAME=SECRET",
-	"the password, or the key of --certificate in PEM, or both": "das Passwort, oder der Schlüssel zu certificate im PEM-Format, oder beides",
+	"the password, or the key of --certificate in PEM, or both": "das Passwort, oder der Schlüssel zu --certificate im PEM-Format, oder beides",
 	"the password": "das Passwort",
-	"the password, or without --username a bearer token": "das Passwort, oder ohne username ein Bearer-Token",
+	"the password, or without --username a bearer token": "das Passwort, oder ohne --username ein Bearer-Token",
 	'the SNMP community to try instead of "public"': "die SNMP-Community, die statt „public“ versucht wird",
 
 	"a header to send, which is stored openly": "ein Header, der mitgesendet und offen gespeichert wird",
@@ -36,7 +36,7 @@ export const helps: Record<string, string> = {
 	"how many devices the source may have": "wie viele Geräte die Quelle haben darf",
 	"how many pings one poll sends": "wie viele Pings eine Abfrage sendet",
 	"log in with the client certificate in this PEM file, whose key is in the secret": "mit dem Client-Zertifikat in dieser PEM-Datei anmelden, dessen Schlüssel im Geheimnis steht",
-	"look only for these dialects; json is only --topic": "nur nach diesen Dialekten suchen; json steht für topic allein",
+	"look only for these dialects; json is only --topic": "nur nach diesen Dialekten suchen; json steht für --topic allein",
 	"read flat JSON on these topics, the + being the sensor's name": "flaches JSON auf diesen Topics lesen; das + ist der Name des Sensors",
 	"send the secret as this header, such as X-API-Key": "das Geheimnis als diesen Header senden, etwa X-API-Key",
 	"speak only this version, instead of 5 and then 3.1.1": "nur diese Version verwenden, statt 5 und danach 3.1.1",
@@ -63,10 +63,10 @@ export const helps: Record<string, string> = {
 	"trust the certificate authorities in this PEM file": "den Zertifizierungsstellen in dieser PEM-Datei vertrauen",
 	"trust the certificate with this SHA-256 fingerprint, and no other": "nur dem Zertifikat mit diesem SHA-256-Fingerabdruck vertrauen",
 	"use SNMPv1, for an old device that does not answer v2c": "SNMPv1 verwenden, für ein altes Gerät, das auf v2c nicht antwortet",
-	"what is sent on --update-topic, with {version} and {url} filled in": "was auf update-topic gesendet wird; {version} und {url} werden eingesetzt",
+	"what is sent on --update-topic, with {version} and {url} filled in": "was auf --update-topic gesendet wird; {version} und {url} werden eingesetzt",
 	"flat JSON sensors stay connected, so an update need not wait for their next message": "Sensoren mit flachem JSON bleiben verbunden, ein Update muss also nicht auf ihre nächste Nachricht warten",
 	"when a sensor counts as silent, if that is not to be learnt from each": "nach welcher Stille ein Sensor als offline gilt, etwa 2h; sonst wird das je Sensor gelernt",
-	"where flat JSON sensors take settings, if not on set in place of the last level of --topic": "wo Sensoren mit flachem JSON Einstellungen annehmen; sonst auf set statt der letzten Ebene von topic",
+	"where flat JSON sensors take settings, if not on set in place of the last level of --topic": "wo Sensoren mit flachem JSON Einstellungen annehmen; sonst auf set statt der letzten Ebene von --topic",
 	"where sensors without a command of their own take firmware updates": "wo Sensoren ohne eigenen Befehl Firmware-Updates annehmen",
 	"Zigbee2MQTT's base topic; one of a single level is found by itself": "das Basis-Topic von Zigbee2MQTT; eines mit nur einer Ebene wird von selbst gefunden",
 };

@@ -2,21 +2,24 @@ import { type ClipboardEvent, type ReactElement, type ReactNode, useRef, useStat
 import { decodeText } from "../../files/encoding";
 import { type Kind, type Option, OptionType } from "../../gen/source_pb";
 import { Check } from "../../jobs/fields";
+import { word } from "../../text/word";
 import { Button, Field, TextField } from "../../ui/parts";
 import { Select } from "../../ui/Select";
 import { withoutLastNewline } from "./form";
 import { useText } from "./text";
 
-const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+type Words = ReturnType<typeof useText>["sources"];
 
-/** A flag's help as a sentence. */
-const sentence = (help: string): string => `${capital(help)}${help.endsWith(".") ? "" : "."}`;
+/** A flag's help as a sentence, in which other flags have the names of their fields. */
+function sentence(english: string, w: Words): string {
+	const help = w.help(english).replace(/--([a-z-]+)/g, (_, name: string) => w.quoted(word(w.options, name)));
+	return `${help.charAt(0).toUpperCase()}${help.slice(1)}${help.endsWith(".") ? "" : "."}`;
+}
 
-/** The field of one option. Its label is the name of the flag, which messages and the manual use too. */
-export function OptionField({ option: o, value, set }: { option: Option; value: string; set: (value: string) => void }): ReactElement {
+export function OptionField({ option: o, value, set, isWrong }: { option: Option; value: string; set: (value: string) => void; isWrong: boolean }): ReactElement {
 	const w = useText().sources;
-	const label = capital(o.name);
-	const help = sentence(w.help(o.help));
+	const label = word(w.options, o.name);
+	const help = sentence(o.help, w);
 	if (o.type === OptionType.FLAG) {
 		return <Check label={`${label}: ${help}`} checked={value === "true"} set={(on) => set(on ? "true" : "")} />;
 	}
@@ -25,7 +28,7 @@ export function OptionField({ option: o, value, set }: { option: Option; value: 
 			<>
 				<Field label={label} note={`${help} ${o.type === OptionType.FILE ? w.paste : w.onePerLine}`}>
 					{(id, noteId) => (
-						<textarea id={id} aria-describedby={noteId} className="input mono" rows={2} spellCheck={false} required={o.required} placeholder={o.default || o.form} value={value} onChange={(e) => set(e.target.value)} />
+						<textarea id={id} aria-describedby={noteId} aria-invalid={isWrong} className="input mono" rows={2} spellCheck={false} required={o.required} placeholder={o.default || o.form} value={value} onChange={(e) => set(e.target.value)} />
 					)}
 				</Field>
 				{o.type === OptionType.FILE && <FromFile label={label} set={set} />}
@@ -36,14 +39,14 @@ export function OptionField({ option: o, value, set }: { option: Option; value: 
 		const choices = o.choices.map((c): [string, string] => [c, c]);
 		return <Select label={label} note={help} value={value || o.default} set={set} options={o.default === "" ? [["", "–"], ...choices] : choices} />;
 	}
-	return <TextField label={label} note={help} placeholder={o.default} required={o.required && o.default === ""} {...(o.type === OptionType.NUMBER && { type: "number", min: 0, max: 65_535 })} {...{ value, set }} />;
+	return <TextField label={label} note={help} aria-invalid={isWrong} placeholder={o.default} required={o.required && o.default === ""} {...(o.type === OptionType.NUMBER && { type: "number", min: 0, max: 65_535 })} {...{ value, set }} />;
 }
 
 /** A password field takes one line. More lines, pasted or from a file, are kept whole and only counted. */
-export function SecretField({ kind, stored, value, set }: { kind: Kind; stored: boolean; value: string; set: (value: string) => void }): ReactElement {
+export function SecretField({ kind, stored, isWrong, value, set }: { kind: Kind; stored: boolean; isWrong: boolean; value: string; set: (value: string) => void }): ReactElement {
 	const t = useText();
 	const w = t.sources;
-	const note = `${kind.name === "snmp" ? w.snmpSecret : sentence(w.help(kind.secret))} ${stored ? w.secretKept : w.secretSealed}`;
+	const note = `${kind.name === "snmp" ? w.snmpSecret : sentence(kind.secret, w)} ${stored ? w.secretKept : w.secretSealed}`;
 	const lines = value.split("\n").length;
 	const paste = (e: ClipboardEvent): void => {
 		const text = withoutLastNewline(e.clipboardData.getData("text"));
@@ -57,7 +60,7 @@ export function SecretField({ kind, stored, value, set }: { kind: Kind; stored: 
 			{lines > 1 ? (
 				<TextField label={w.secret} readOnly note={note} value={w.lines(lines)} set={set} />
 			) : (
-				<TextField type="password" autoComplete="new-password" label={w.secret} required={kind.needsSecret && !stored} onPaste={paste} {...{ note, value, set }} />
+				<TextField type="password" autoComplete="new-password" label={w.secret} aria-invalid={isWrong} required={kind.needsSecret && !stored} onPaste={paste} {...{ note, value, set }} />
 			)}
 			{(kind.many || lines > 1) && (
 				<FromFile label={w.secret} set={(text) => set(withoutLastNewline(text))}>

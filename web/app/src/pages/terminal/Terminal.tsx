@@ -1,12 +1,13 @@
 import { Tabs } from "radix-ui";
 import { type FormEvent, type ReactElement, useMemo, useState } from "react";
 import { useSitesOf } from "../../api/ofCustomer";
-import { useDevices, useWhoami } from "../../api/queries";
+import { useDevices, useHeldTerminals, useShells, useWhoami } from "../../api/queries";
 import { belongsTo, useCustomer } from "../../lib/customer";
+import { fold } from "../../lib/filter";
 import { outside } from "../../lib/outside";
 import { useStore } from "../../lib/store";
 import { hostName } from "../../site/model";
-import { Resumable } from "../../term/Resumable";
+import { Resumable, useResume } from "../../term/Resumable";
 import { endShell } from "../../term/shell";
 import { activeTerminal, addTab, dropTab, type Tab, terminals } from "../../term/tabs";
 import { TerminalView } from "../../term/View";
@@ -16,6 +17,14 @@ import { UserField } from "../../ui/UserField";
 import { useText } from "./text";
 
 const tones: Record<Tab["phase"], Tone> = { detached: "off", connecting: "warn", open: "ok", lost: "bad", ended: "off" };
+
+/** Tabs of one device are told apart by their users, and those of one user by numbers. */
+function tabName(tab: Tab, tabs: Tab[]): string {
+	const ofDevice = tabs.filter((other) => other.name === tab.name);
+	const ofUser = ofDevice.filter((other) => other.osUser === tab.osUser);
+	const user = ofUser.length < ofDevice.length && tab.osUser !== "" ? ` (${tab.osUser})` : "";
+	return tab.name + user + (ofUser.indexOf(tab) > 0 ? ` ${ofUser.indexOf(tab) + 1}` : "");
+}
 
 export default function Terminal(): ReactElement {
 	const t = useText();
@@ -68,7 +77,7 @@ export default function Terminal(): ReactElement {
 							{tabs.map((tab) => (
 								<Tabs.Trigger key={tab.key} value={tab.key}>
 									<Dot tone={tones[tab.phase]} label={phases[tab.phase]} />
-									<Name>{tab.name}</Name>
+									<Name>{tabName(tab, tabs)}</Name>
 								</Tabs.Trigger>
 							))}
 						</Tabs.List>
@@ -81,6 +90,7 @@ export default function Terminal(): ReactElement {
 							onClick={() => close(shown)}
 						/>
 					</div>
+					<Offers />
 					<Tabs.Content value={shown.key} className="term-page" tabIndex={-1}>
 						<TerminalView key={shown.key} tab={shown} />
 					</Tabs.Content>
@@ -104,11 +114,30 @@ export default function Terminal(): ReactElement {
 	);
 }
 
+/** The terminals that colleagues offer to hand over, above the open ones. */
+function Offers(): ReactElement[] {
+	const t = useText();
+	const resume = useResume();
+	const tabs = useStore(terminals);
+	const offered = useHeldTerminals("").data?.terminals.filter((h) => h.offered && !tabs.some((tab) => tab.terminal === h.id)) ?? [];
+	return offered.map((h) => (
+		<div key={`${h.device} ${h.id}`} className="banner" role="status">
+			<Name className="whole">{`${h.device}: ${t.resumable.offered(h.technician)}`}</Name>
+			<Button slim onClick={() => resume(h)}>
+				{t.terminal.takeOver}
+			</Button>
+		</div>
+	));
+}
+
 function OpenDialog({ open, close }: { open: boolean; close: () => void }): ReactElement {
 	const t = useText();
+	// Without tabs, the page itself lists the terminals to resume.
+	const hasTabs = useStore(terminals).length > 0;
 	return (
 		<Dialog open={open} close={close} title={t.terminal.new}>
 			<OpenForm opened={close} />
+			{hasTabs && <Resumable resumed={close} />}
 		</Dialog>
 	);
 }
@@ -117,6 +146,7 @@ function OpenForm({ opened }: { opened: () => void }): ReactElement {
 	const t = useText();
 	const self = useWhoami().data?.node;
 	const devices = useDevices().data;
+	const shells = useShells();
 	const code = useCustomer();
 	const sites = useSitesOf(code);
 	const [device, setDevice] = useState("");
@@ -124,12 +154,14 @@ function OpenForm({ opened }: { opened: () => void }): ReactElement {
 	const choices = useMemo(
 		() =>
 			[
-				...(devices ?? []).filter((d) => d.online && !d.revoked && d.role !== "client" && d.id !== self && belongsTo(code, d.customer)),
+				...(devices ?? []).filter((d) => d.online && !d.revoked && d.role !== "client" && d.id !== self && !(d.monitored && !shells.has(d.id)) && belongsTo(code, d.customer)),
 				...sites.flatMap((s) => s.hosts.map((h) => ({ id: hostName(s, h), name: hostName(s, h) }))),
 			].sort((a, b) => a.name.localeCompare(b.name)),
-		[devices, sites, self, code],
+		[devices, sites, shells, self, code],
 	);
-	const found = choices.find((d) => d.name === device || d.id === device);
+	const typed = fold(device.trim());
+	const found = choices.find((d) => d.name === typed || d.id === typed);
+	const isUnknown = typed !== "" && !choices.some((d) => d.name.includes(typed) || d.id === typed);
 	const submit = (e: FormEvent): void => {
 		e.preventDefault();
 		if (found !== undefined) {
@@ -139,11 +171,12 @@ function OpenForm({ opened }: { opened: () => void }): ReactElement {
 	};
 	return (
 		<form className="stack" onSubmit={submit}>
-			<Field label={t.terminal.device}>
-				{(id) => (
+			<Field label={t.terminal.device} note={isUnknown || choices.length === 0 ? t.terminal.noSuchDevice : undefined}>
+				{(id, noteId) => (
 					<>
 						<input
 							id={id}
+							aria-describedby={noteId}
 							className="input"
 							list={`${id}-list`}
 							value={device}
@@ -161,7 +194,7 @@ function OpenForm({ opened }: { opened: () => void }): ReactElement {
 					</>
 				)}
 			</Field>
-			<UserField device={device} verb="shell" user={user} set={setUser} />
+			<UserField device={typed} verb="shell" user={user} set={setUser} />
 			<Button type="submit" look="main" disabled={found === undefined}>
 				{t.terminal.open}
 			</Button>

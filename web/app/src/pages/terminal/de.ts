@@ -12,6 +12,7 @@ export const de: Words = {
 		open_: "offen",
 		closeOrDetach: "Beim Beenden endet alles, was darin läuft. Wenn Sie es weiterlaufen lassen, können Sie es innerhalb von 24 Stunden fortsetzen.",
 		tabs: "Offene Terminals",
+		noSuchDevice: "Kein solches Gerät ist online und für Sie zugänglich. Die Geräteliste zeigt, welche es sind.",
 		choose: "Gerät wählen",
 	},
 };

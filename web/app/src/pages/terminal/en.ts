@@ -10,6 +10,7 @@ export const en = {
 		open_: "open",
 		closeOrDetach: "Ending it stops everything running in it. If you leave it running, you can resume it within 24 hours.",
 		tabs: "Open terminals",
+		noSuchDevice: "No such device is online and open to you. The list of devices shows which are.",
 		choose: "Choose a device",
 	},
 };

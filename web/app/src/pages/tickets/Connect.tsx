@@ -28,13 +28,13 @@ export function Connect({ ticket }: { ticket: Ticket }): ReactElement | null {
 	return (
 		<>
 			{isRemote && !device.online && <span className="dim">{t.tickets.deviceIs(device.name, stateWord(device, t))}</span>}
-			{isRemote && isManaged && (
-				<Button icon="terminal" disabled={!device.online || !allows(verbs, "shell")} onClick={() => openTerminal(device.id, device.name, { reason })}>
+			{isRemote && isManaged && allows(verbs, "shell") && (
+				<Button icon="terminal" disabled={!device.online} onClick={() => openTerminal(device.id, device.name, { reason })}>
 					{t.device.terminal}
 				</Button>
 			)}
-			{isRemote && !outside && (
-				<Button icon="devices" disabled={!device.online || !allows(verbs, "view", "control")} onClick={() => go(`${href("devices", device.id, "desktop")}?reason=${reason}`)}>
+			{isRemote && !outside && allows(verbs, "view", "control") && (
+				<Button icon="devices" disabled={!device.online} onClick={() => go(`${href("devices", device.id, "desktop")}?reason=${reason}`)}>
 					{t.desk.title}
 				</Button>
 			)}

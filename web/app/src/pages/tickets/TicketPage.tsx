@@ -19,23 +19,31 @@ import { TicketState } from "../../work/TicketState";
 import { Connect } from "./Connect";
 import { useText } from "./text";
 
+/** Whether an event calls for an answer. */
+const isCall = (e: TicketEvent): boolean => ["requested", "alerted", "opened", "reply", "reopened"].includes(e.kind);
+
+/** A controller of the previous release names no writers. */
+const isWriter = (ticket: Ticket, name: string): boolean => ticket.writers.length === 0 || ticket.writers.includes(name);
+
 export function TicketPage({ id }: { id: string }): ReactElement {
 	const w = useText().tickets;
 	const answer = usePolled(["tickets", id], (call) => deskService.get({ ticket: id }, call), { every: 5000 });
+	const me = useWhoami().data?.technician ?? "";
+	const mayWrite = (ticket: Ticket): boolean => isWriter(ticket, me);
 	return (
 		<div className="page">
 			<PageHead title={<Name className="whole">{answer.data?.opening?.title ?? id}</Name>} sub={<a href={href("tickets")}>{w.back}</a>} actions={answer.data && <Connect ticket={answer.data} />} />
 			<Answer of={answer}>
 				{(ticket) => (
 					<div className="ticket">
-						<About ticket={ticket} />
+						<About ticket={ticket} mayWrite={mayWrite(ticket)} />
 						<Card title={w.timeline}>
 							<ol className="ticket-timeline">
-								{ticket.timeline.map((e) => (
-									<Entry key={e.id} event={e} />
+								{ticket.timeline.map((e, i) => (
+									<Entry key={e.id} event={e} missedCall={e.kind === "closed" && e.heard < ticket.timeline.slice(0, i).filter(isCall).length} />
 								))}
 							</ol>
-							<Write ticket={ticket} />
+							{mayWrite(ticket) && <Write ticket={ticket} />}
 						</Card>
 					</div>
 				)}
@@ -44,13 +52,13 @@ export function TicketPage({ id }: { id: string }): ReactElement {
 	);
 }
 
-function About({ ticket }: { ticket: Ticket }): ReactElement {
+function About({ ticket, mayWrite }: { ticket: Ticket; mayWrite: boolean }): ReactElement {
 	const t = useText();
 	const w = t.tickets;
 	const { due } = useWorkText().work;
 	const { customer = "", machine = "", device = "", mail = "" } = ticket.opening ?? {};
 	const { error, run } = useAct();
-	const names = (useTechnicians().data ?? []).flatMap((x) => (x.revoked ? [] : x.name));
+	const names = (useTechnicians().data ?? []).flatMap((x) => (!x.revoked && !x.serviceAccount && isWriter(ticket, x.name) ? x.name : []));
 	const options = [...new Set(["", ticket.assignee, ...names])].map((name): [string, string] => [name, name || w.nobody]);
 	const link = (
 		<a href={href("devices", machine)}>
@@ -66,14 +74,20 @@ function About({ ticket }: { ticket: Ticket }): ReactElement {
 						[due, ticket.deadline > 0n && <Time ms={Number(ticket.deadline)} />],
 						[t.customers.one, customer && <CustomerLink label={customer} />],
 						[w.device, machine && (outside ? device : link)],
+						[w.mail, !mayWrite && mail],
+						[w.assignee, !mayWrite && (ticket.assignee || w.nobody)],
 					]}
 				/>
-				<Address key={mail} ticket={ticket} />
-				<Select label={w.assignee} value={ticket.assignee} options={options} set={(assignee) => void run(() => writeEvent({ kind: "assigned", ticket: ticket.id, assignee }))} />
-				{error !== null && <Fault error={error} />}
-				<p className="dim small">{w.work}</p>
-				<Command text={ticket.id} />
-				<a href={hrefWith("assist", { reason: ticket.id })}>{w.assist}</a>
+				{mayWrite && (
+					<>
+						<Address key={mail} ticket={ticket} />
+						<Select label={w.assignee} value={ticket.assignee} options={options} set={(assignee) => void run(() => writeEvent({ kind: "assigned", ticket: ticket.id, assignee }))} />
+						{error !== null && <Fault error={error} />}
+						<p className="dim small">{w.work}</p>
+						<Command text={ticket.id} />
+						<a href={hrefWith("assist", { reason: ticket.id })}>{w.assist}</a>
+					</>
+				)}
 			</div>
 		</Card>
 	);
@@ -113,7 +127,8 @@ function Address({ ticket }: { ticket: Ticket }): ReactElement {
 	);
 }
 
-function Entry({ event: e }: { event: TicketEvent }): ReactElement {
+/** missedCall marks a closing whose author had not seen an earlier message. */
+function Entry({ event: e, missedCall }: { event: TicketEvent; missedCall: boolean }): ReactElement {
 	const t = useText();
 	const w = t.tickets;
 	const admin = useWhoami().data?.admin;
@@ -121,7 +136,7 @@ function Entry({ event: e }: { event: TicketEvent }): ReactElement {
 	return (
 		<li data-kind={e.kind}>
 			<p className="bar small">
-				<strong>{word(w.kinds, e.kind)}</strong>
+				<strong>{missedCall ? w.notClosed : word(w.kinds, e.kind)}</strong>
 				{e.author !== "" && <Name>{e.author}</Name>}
 				<span className="dim">
 					<Time ms={Number(e.time)} />
@@ -131,6 +146,7 @@ function Entry({ event: e }: { event: TicketEvent }): ReactElement {
 				{e.kind === "job" ? <a href={href("jobs", e.id)}>{e.id}</a> : e.kind === "assigned" ? `→ ${e.assignee || w.nobody}` : e.kind === "addressed" ? `→ ${e.mail || w.nobody}` : e.text}
 				{work && ` · ${e.device}`}
 			</p>
+			{missedCall && <p className="small dim">{w.notClosedWhy}</p>}
 			{e.recorded && (admin ? <a href={href("recordings", e.id)}>{t.common.playRecording}</a> : <p className="small dim">{w.wasRecorded}</p>)}
 		</li>
 	);

@@ -1,6 +1,7 @@
 import { type ReactElement, useState } from "react";
 import { useCustomerNames, useCustomers } from "../../api/customers";
 import { useWhoami } from "../../api/queries";
+import { useRights } from "../../api/rights";
 import { openTicket } from "../../api/tickets";
 import type { Ticket, TicketList } from "../../gen/tickets_pb";
 import { useCustomer } from "../../lib/customer";
@@ -10,11 +11,13 @@ import { useTitle } from "../../lib/page";
 import { changeQuery, href, useRoute } from "../../lib/router";
 import { useSettled } from "../../lib/settled";
 import { Answer } from "../../ui/Answer";
+import { useFirstAudience } from "../../ui/Audience";
 import { CustomerField } from "../../ui/CustomerField";
 import { CustomerLink } from "../../ui/CustomerLink";
 import { FormDialog } from "../../ui/FormDialog";
 import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
+import { NodeText } from "../../ui/NodeText";
 import { Button, Card, Empty, Field, Name, Note, PageHead, Search, TextField, Time } from "../../ui/parts";
 import { useTickets } from "../../work/queries";
 import { DeviceChip, useScope } from "../../work/scope";
@@ -38,6 +41,7 @@ function Queue(): ReactElement {
 	const [filter, setFilter] = useState(query.get("q") ?? "");
 	const [adding, setAdding] = useState(false);
 	const scope = useScope();
+	const mayAdd = useRights().writes(scope.customer || undefined);
 	const question = { customer: scope.customer, machine: scope.device?.id ?? "", all: view === "all", overdue: view === "overdue", assignee: view === "mine" ? (me ?? "") : "" };
 	const queue = useTickets(question, { every: 10_000 });
 	// The filter reads more fields than the controller's search, but only of the tickets that are listed.
@@ -51,9 +55,11 @@ function Queue(): ReactElement {
 				title={useTitle(page)}
 				sub={w.sub}
 				actions={
-					<Button look="main" icon="plus" onClick={() => setAdding(true)}>
-						{w.add}
-					</Button>
+					mayAdd && (
+						<Button look="main" icon="plus" onClick={() => setAdding(true)}>
+							{w.add}
+						</Button>
+					)
 				}
 			/>
 			<div className="bar">
@@ -112,7 +118,7 @@ function Table({ list, filter, isNarrowed }: { list: TicketList; filter: string;
 		<>
 			{[...list.warnings, ...list.notes].map((warning) => (
 				<Note key={warning} tone="warn">
-					{w.incomplete} <bdi lang="en">{warning}</bdi>
+					{w.incomplete} <NodeText text={warning} />
 				</Note>
 			))}
 			{undeliveredBeyond(list, shown).map((id) => (
@@ -142,7 +148,8 @@ function Table({ list, filter, isNarrowed }: { list: TicketList; filter: string;
 
 function NewTicket({ device, close }: { device: string; close: () => void }): ReactElement {
 	const w = useText().tickets;
-	const [form, setForm] = useState({ title: "", text: "", device, mail: "", customer: useCustomer() });
+	const audience = useFirstAudience();
+	const [form, setForm] = useState({ title: "", text: "", device, mail: "", customer: useCustomer() || audience });
 	const of = (key: keyof typeof form) => ({ value: form[key], set: (value: string) => setForm({ ...form, [key]: value }) });
 	return (
 		<FormDialog title={w.add} verb={w.open} close={close} submit={() => openTicket({ ...form, customer: form.device === "" ? form.customer : "" })}>

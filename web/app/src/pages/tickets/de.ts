@@ -24,6 +24,8 @@ export const de: typeof en = {
 		nobody: "Niemand",
 		back: "Alle Tickets",
 		timeline: "Verlauf",
+		notClosed: "Nicht geschlossen",
+		notClosedWhy: "Inzwischen war eine noch ungelesene Nachricht eingetroffen, daher blieb das Ticket offen.",
 		wasRecorded: "Die Sitzung wurde aufgezeichnet. Admins können sie abspielen.",
 		kinds: {
 			requested: "Anfrage",

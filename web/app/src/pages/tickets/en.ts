@@ -22,6 +22,8 @@ export const en = {
 		nobody: "Nobody",
 		back: "All tickets",
 		timeline: "Timeline",
+		notClosed: "Not closed",
+		notClosedWhy: "A message had arrived that its author had not seen yet, so the ticket stayed open.",
 		wasRecorded: "The session was recorded. Admins can play it.",
 		kinds: {
 			requested: "Request",

@@ -9,6 +9,8 @@ import { api } from "../../../api/clients";
 import { useAlerts, useDescription } from "../../../api/fleet";
 import { useOutage } from "../../../api/jobs";
 import { usePolled } from "../../../api/polled";
+import { useRights } from "../../../api/rights";
+import { delegatedTo, useSources } from "../../../api/sources";
 import Charts from "../../../chart/Charts";
 import { vmPanels } from "../../../chart/panels";
 import { hardwareFacts, systemFacts } from "../../../device/facts";
@@ -66,6 +68,7 @@ export default function Agentless({ device: d, named = d.id, wanted }: { device:
 	const scope = { customer: "", device: d };
 	const hasTickets = Boolean(useQueue(scope).data?.total);
 	const may = useMayAct(setClass && d);
+	const mayTest = useRights().works(d.customer);
 	// What the provider says of a machine that is not running is current.
 	const current = d.online || (setClass === "vm" && d.state !== "unknown");
 	const charts = (brief?: boolean): ReactElement =>
@@ -118,9 +121,11 @@ export default function Agentless({ device: d, named = d.id, wanted }: { device:
 					) : (
 						<>
 							<Power device={d} />
-							<Button icon="refresh" disabled={outage} onClick={() => setTesting(true)}>
-								{t.agentless.test}
-							</Button>
+							{mayTest && (
+								<Button icon="refresh" disabled={outage} onClick={() => setTesting(true)}>
+									{t.agentless.test}
+								</Button>
+							)}
 						</>
 					)
 				}
@@ -249,6 +254,7 @@ function About({ device: d, inventory }: { device: Listed; inventory: Inventory 
 	const t = useText();
 	const w = t.equipment;
 	const { source = "", kind = "", target = "", poller = "" } = d.agentless ?? {};
+	const stored = useSources().data?.find((s) => s.source?.name === source);
 	const e = inventory?.equipment;
 	const facts: Fact[] | undefined = inventory && [...hardwareFacts(inventory, t), ...systemFacts(inventory, t), [w.nativeName, inventory.origin?.name], [w.nativeKey, inventory.origin?.key !== inventory.origin?.name && inventory.origin?.key], [w.description, e?.description], [w.location, e?.location], [w.contact, e?.contact]];
 	return (
@@ -256,7 +262,7 @@ function About({ device: d, inventory }: { device: Listed; inventory: Inventory 
 			<Card
 				title={t.agentless.source}
 				actions={
-					<EditButton icon="pencil" onClick={() => go(hrefWith("sources", { edit: source }))}>
+					<EditButton customer={delegatedTo(stored)} icon="pencil" onClick={() => go(hrefWith("sources", { edit: source }))}>
 						{t.edit.open}
 					</EditButton>
 				}

@@ -1,7 +1,7 @@
 import { type ReactElement, useState } from "react";
 import type { Listed } from "../../../agentless/model";
 import Charts from "../../../chart/Charts";
-import { sensorPanels } from "../../../chart/panels";
+import { isIncidental, sensorPanels } from "../../../chart/panels";
 import type { DeviceSummary } from "../../../gen/catalog_pb";
 import type { Inventory, Sensor, Setting } from "../../../gen/inventory_pb";
 import { useTask } from "../../../jobs/Act";
@@ -150,7 +150,7 @@ export function SensorCharts({ device, inventory: { sensor }, summary, lastSeen,
 	const t = useText();
 	const [first, setFirst] = useState(0);
 	// What it measures comes before what it says of itself.
-	const incidental = (name: string): boolean => /^(battery|linkquality|rssi)/i.test(name) || Boolean(sensor?.settings.some((s) => s.name === name));
+	const incidental = (name: string): boolean => isIncidental(name) || Boolean(sensor?.settings.some((s) => s.name === name));
 	const names = [...new Set([...valuesOf(summary).map(([name]) => name), ...Object.keys(sensor?.units ?? {})])].sort((a, b) => Number(incidental(a)) - Number(incidental(b)));
 	const parts = Array.from({ length: Math.ceil(names.length / mostCharts) }, (_, i): [string, string] => [String(i * mostCharts), `${names[i * mostCharts]} … ${names.slice(0, (i + 1) * mostCharts).at(-1)}`]);
 	return (

@@ -97,7 +97,7 @@ export function ThingCards({ inventory: i, readings: r }: { inventory: Inventory
 			<Lines title={t.charts.panels.fans} lines={plain("fan_rpm", "number")} />
 			<Lines
 				title={t.charts.panels.phases}
-				lines={timed.map(([phase, seconds]) => ({ name: word(w.phases, phase), value: figure(seconds, "seconds", decimal), ratio: seconds / (total || 1), tone: "" }))}
+				lines={timed.map(([phase, seconds]) => ({ name: word(t.charts.phases, phase), value: figure(seconds, "seconds", decimal), ratio: seconds / (total || 1), tone: "" }))}
 			/>
 			<Lines
 				title={t.inventory.sections.certificates}

@@ -91,7 +91,6 @@ export const de: typeof en = {
 		availability: "Erreichbar, 24 Std.",
 		inMonth: (share) => `${share} in 30 Tagen`,
 		lost: (share) => `${share} verloren`,
-		phases: { resolve: "Namensauflösung", connect: "Verbindungsaufbau", tls: "TLS-Handshake", wait: "Warten auf die Antwort", transfer: "Übertragung" },
 		certificate: "Zertifikat gilt noch",
 		days: (n) => (n === 0 ? "unter 1 Tag" : `${n} Tag${e(n)}`),
 		until: (day) => `bis ${day}`,

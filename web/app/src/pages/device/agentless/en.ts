@@ -44,7 +44,6 @@ export const en = {
 		availability: "Polls answered, 24 h",
 		inMonth: (share: string) => `${share} in 30 days`,
 		lost: (share: string) => `${share} lost`,
-		phases: { resolve: "Name lookup", connect: "Connecting", tls: "TLS handshake", wait: "Waiting for the answer", transfer: "Transfer" },
 		certificate: "Certificate valid for",
 		days: (n: number) => (n === 0 ? "under a day" : `${n} day${s(n)}`),
 		until: (day: string) => `until ${day}`,
