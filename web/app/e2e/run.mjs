@@ -5,11 +5,13 @@
 //	npm run e2e [-- STORY...]
 //
 // WARREN_SCREENS=FOLDER keeps screenshots there (screens.mjs); WARREN_BIN names
-// another binary, WARREN_E2E_STATE a desk of a demo that runs already.
+// another binary, WARREN_E2E_STATE a desk of a demo that runs already, and
+// WARREN_PATIENCE the seconds after which a wait fails.
 import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
+import { again } from "./stories/again.mjs";
 import { agentless } from "./stories/agentless.mjs";
 import { alerting } from "./stories/alerting.mjs";
 import { quickSupport, quickSupportInLab } from "./stories/assist.mjs";
@@ -59,6 +61,7 @@ import { scripts } from "./stories/scripts.mjs";
 import { sensors } from "./stories/sensors.mjs";
 import { sights } from "./stories/sights.mjs";
 import { sites } from "./stories/sites.mjs";
+import { sweep } from "./stories/sweep.mjs";
 import { tickets } from "./stories/tickets.mjs";
 import { vms } from "./stories/vms.mjs";
 import { watching } from "./stories/watching.mjs";
@@ -74,7 +77,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: test/lab one where machines cannot meet directly,
 // test/wine one with Windows.
 const elsewhere = { via, rescue, notepad, ...quickSupportInLab };
-const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...lines, ...provider, ...boundaries, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...edits, ...removal, ...missing, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...recordingsOffboarding, ...quickSupport, ...onCall };
+const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...again, ...sweep, ...lines, ...provider, ...boundaries, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...edits, ...removal, ...missing, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...recordingsOffboarding, ...quickSupport, ...onCall };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.
@@ -86,7 +89,7 @@ if (unknown.length > 0) {
 	console.error(`e2e: there is no story ${unknown.join(", ")}; these there are: ${Object.keys(known).sort().join(", ")}`);
 	process.exit(2);
 }
-const limit = 120 * 60_000;
+const limit = 180 * 60_000;
 const children = [];
 let story;
 
@@ -99,7 +102,7 @@ function end() {
 }
 
 /** The stories that make a mesh of their own. */
-const alone = ["first", "week", "day", "lines", "provider", "boundaries", "names", "forms", "edits", "removal", "missing", "proposals", "assist", "assistOutages", "phones", "oncall"];
+const alone = ["first", "week", "day", "again", "sweep", "lines", "provider", "boundaries", "names", "forms", "edits", "removal", "missing", "proposals", "assist", "assistOutages", "phones", "oncall"];
 
 /** These tests get a new demo mesh, because earlier ones leave customers and rows in the register. */
 const needNewMesh = ["readiness", "continuity"];

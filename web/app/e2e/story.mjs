@@ -283,7 +283,7 @@ export function assert(condition, message) {
 }
 
 /** How long a story waits, in milliseconds: as long as Go tests do, since others share the machine. */
-export const patience = 120_000;
+export const patience = 1000 * Number(process.env.WARREN_PATIENCE ?? 120);
 
 /** Asks again until it is so. */
 export async function until(what, ask, ms = patience) {
@@ -304,6 +304,9 @@ export async function until(what, ask, ms = patience) {
 
 /** Waits until a text is to be seen. */
 export const visible = (page, text) => page.getByText(text, { exact: false }).first().waitFor();
+
+/** Waits until a text stands under Details, folded or not. */
+export const underDetails = (page, text) => page.locator(".details").getByText(text).first().waitFor({ state: "attached" });
 
 /** Waits until the overview names something as wrong: in its first line, or behind what is worse on this machine. */
 export const finding = (page, text, ms = 60_000) =>

@@ -68,7 +68,7 @@ async function form(s, page, { agent, syslog }) {
 	await button(page, "Add source").click();
 	await fill(page, { Target: agent.target, Name: "office", Site: "Paris", Secret: "wrong" });
 	await dialog(page).getByText("More options").click();
-	await fill(page, { Timeout: "5s", "Syslog-port": syslog });
+	await fill(page, { "Time limit": "5s", "Syslog port": syslog });
 	await dialog(page).getByText("More options").click();
 	await dialog(page).getByLabel("Interval").selectOption({ label: "Every 10 s" });
 	await button(dialog(page), "Test").click();

@@ -26,7 +26,7 @@ async function setUp(s, page, data) {
 	await field(page, "Machine").fill("hq-2");
 	await field(page, "Folder").fill("relative");
 	await button(page, "Sign and save").click();
-	await dialog(page).getByRole("alert").getByText("not the absolute path").waitFor();
+	await dialog(page).getByRole("alert").getByText("is not an absolute path").waitFor();
 	await field(page, "Folder").fill(s.folder());
 	await button(page, "Sign and save").click();
 	await button(page, "Add a plan").click();

@@ -53,7 +53,13 @@ export const begin = {
 		const [admin] = JSON.parse(s.warrenIn(state, "technicians", "--json"));
 		assert(admin.name === "anna" && admin.passphrase === "set", `the first admin: ${JSON.stringify(admin)}`);
 		await s.show(page, "first-invite");
-		const command = await page.locator(".command code").first().innerText();
+		// A rejection uses the link up, so the page makes another.
+		const offered = () => page.locator(".command code").first().innerText();
+		const rejected = await offered();
+		s.warrenIn(s.folder(), "join", /'(.*)'/.exec(rejected)[1], "--yes", "--no-wait", "--name", "stranger");
+		await page.getByRole("button", { name: "Reject" }).click();
+		const command = await offered();
+		assert(command !== rejected, "the page offers a link that is used");
 		// A machine whose page offers to create a mesh joins this one instead, as that page says.
 		const device = s.folder();
 		s.start(device, "up", "--loopback", "--listen", `:${await s.freePort()}`, "--console", `127.0.0.1:${await s.freePort()}`);
@@ -73,6 +79,8 @@ export const begin = {
 		await page.locator(".xterm-helper-textarea").focus();
 		await page.keyboard.type("echo first-mi''nute\n");
 		await until("the first terminal answers", async () => /first-minute/.test(await rows(page).innerText()));
+		await page.goBack();
+		assert((await offered()) !== command, "Back leads to the link that is used");
 
 		// The machine that plays this may have a full disk or a failed service of its own.
 		const rules = "groups:\n  - name: presence\n    rules:\n      - alert: Down\n        expr: warren_up == 0\n        for: 5m\n";

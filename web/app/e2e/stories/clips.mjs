@@ -87,6 +87,14 @@ export const clips = {
 		await until("the device has it", () => there(x) === "von hier, übers Netz");
 		await page.keyboard.press("Control+s");
 		await until("it is pasted", () => existsSync(file) && readFileSync(file, "utf8").includes("von hier, übers Netz"));
+
+		// After the dialog has typed a text, the keys go on to the device.
+		await page.getByRole("button", { name: /^Clipboard/ }).click();
+		await page.getByLabel("Text for the device").fill("a password");
+		await page.getByRole("button", { name: "Type it there" }).click();
+		await page.locator(".desk-keys:focus").waitFor({ state: "attached" });
+		await page.keyboard.press("Control+s");
+		await until("it is typed and saved", () => readFileSync(file, "utf8").includes("a password"));
 	},
 
 	async pictures(s) {

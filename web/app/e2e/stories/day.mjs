@@ -267,6 +267,9 @@ async function vulnerabilities(s, page, warren) {
 	await s.show(page, "vulnerability");
 	await button(dialog(page), "Accept the risk").click();
 	await field(page, "Reason").fill("Nobody <b>calls</b> it");
+	for (const machine of await dialog(page).getByRole("checkbox").all()) {
+		await machine.check();
+	}
 	await button(dialog(page), "Accept the risk").click();
 	await dialog(page).waitFor({ state: "detached" });
 	await button(page, "CVE-0000-0002").waitFor({ state: "detached" });

@@ -1,7 +1,7 @@
 // Bad luck and large numbers.
 import { gzipSync } from "node:zlib";
 import { fakeDevices, hostile } from "../fake.mjs";
-import { assert, phone, terminal, until, visible } from "../story.mjs";
+import { assert, phone, terminal, underDetails, until, visible } from "../story.mjs";
 
 export const edges = {
 	async gate(s) {
@@ -122,7 +122,7 @@ export const edges = {
 		const whoami = "**/warren.v1.ConsoleService/Whoami";
 		await page.route(whoami, (r) => r.fulfill({ status: 500, json: { code: "internal", message: "a fake fault" } }));
 		await page.reload();
-		await page.getByText("a fake fault").waitFor();
+		await underDetails(page, "a fake fault");
 		await page.unroute(whoami);
 		await page.getByRole("button", { name: "Try again" }).click();
 		await page.locator(".health h1").waitFor();

@@ -115,7 +115,7 @@ export const govern = {
 		await page.getByRole("button", { name: "Check" }).click();
 		await page.getByRole("alert").first().waitFor();
 		// Whoever is asked for help finds the same id in the node's log.
-		const [, id] = /Error ([a-z2-7]{8}) \(invalid/.exec(await page.getByRole("alert").first().innerText()) ?? [];
+		const [, id] = /Error ([a-z2-7]{8}) \(invalid/.exec(await page.getByRole("alert").first().textContent()) ?? [];
 		assert(id !== undefined && s.log().includes(`id=${id} `), `error ${id} is not in the node's log`);
 		await s.axe(page, "access, a mistake");
 		const grants = before.match(/^\s*\{"src".*\}/gm).map((line) => line.trim());

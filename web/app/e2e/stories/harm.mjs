@@ -1,5 +1,5 @@
 // A device that means ill, as far as a node passes it on.
-import { assert, until, visible } from "../story.mjs";
+import { assert, underDetails, until } from "../story.mjs";
 
 /** In the page: a node's end of the desktop's WebSocket that says what it is told to. */
 function evil() {
@@ -152,7 +152,7 @@ export const harm = {
 
 		// What is none of a desktop's ends it, and the next one is as it should be.
 		await page.evaluate(() => window.evil.say(window.evil.frame(1000, 17)));
-		await visible(page, "a frame of 17 copies");
+		await underDetails(page, "a frame of 17 copies");
 		await page.getByRole("button", { name: "Open again" }).click();
 		await begin();
 		await page.evaluate(() => window.evil.say(window.evil.frame(1, 1)));

@@ -184,6 +184,8 @@ export const honest = {
 			const narrow = await s.enter({ locale, viewport: phone });
 			await s.go(narrow, "#/devices/kiosk-1/facts");
 			await narrow.getByRole("button", { name: last }).waitFor();
+			await narrow.getByRole("button", { name: "Terminal", exact: true }).waitFor();
+			await narrow.getByRole("button", { name: /^A[ck]tion/ }).waitFor();
 			const all = await narrow.locator(".page-head button").evaluateAll((buttons) => buttons.map((b) => ({ name: b.innerText, top: b.offsetTop })));
 			assert(all[0].name === "Terminal" && all.length === 5 && [0, 2].every((i) => all[i].top === all[i + 1].top), `on a phone: ${JSON.stringify(all)}`);
 		}

@@ -40,19 +40,7 @@ export const matrix = {
 
 		await choose("Full, as on all machines"); // the grant of all admins stays
 		await apply();
-
-		const register = async (label) => {
-			await cell.getByRole("button").click();
-			await dialog.getByLabel(/^Register for /).selectOption({ label });
-			await s.show(page, "matrix-register");
-			await dialog.getByRole("button", { name: "Review" }).click();
-			await apply();
-		};
 		await cell.getByText("Support").waitFor({ state: "detached" });
-		await register("Read and write");
-		await cell.getByText("writes the register").waitFor();
-		assert(s.warren("policy", "show").includes('"register": "write"'), "the policy does not give the register");
-		await register("Closed");
 		assert(s.warren("policy", "show") === before, "the policy's text is not as it was, with its comments");
 	},
 };

@@ -83,7 +83,8 @@ async function oncall(s) {
 	const warren = (...args) => json(s, anna.state, ...args);
 	const links = await raiseAlert(s, anna.state, url);
 	const ticket = warren("tickets", "open", "The card terminal loses its connection").id;
-	const page = await pageIn(s, await browserFor(s, anna.state), warren("console", "pair", "annas-phone").link, { ...android, asSafari16: true });
+	const pairing = warren("console", "pair", "annas-phone").link;
+	const page = await pageIn(s, await browserFor(s, anna.state), pairing, { ...android, asSafari16: true });
 	page.on("response", (response) => response.status() === 404 && s.wrong.push(`${response.url()} is not served outside`));
 	const { devtools, authenticatorId } = await addAuthenticator(page);
 	await show(s, page, "oncall-pair");
@@ -99,6 +100,12 @@ async function oncall(s) {
 	await Promise.all([page.waitForEvent("load"), button(page, "Sign out").tap()]);
 	await button(page, "Sign in with a passkey").waitFor();
 	assert((await listAlerts()) === 401, "the bearer works after the sign-out");
+
+	await page.goto(pairing);
+	await button(page, "Make a passkey").tap();
+	await visible(page, "This link was already used");
+	const { credentials } = await devtools.send("WebAuthn.getCredentials", { authenticatorId });
+	assert(credentials.length === 1, "a used link has made a passkey");
 
 	const desk = await s.enter({}, anna.state);
 	await s.go(desk, "#/technicians");
@@ -128,12 +135,19 @@ async function oncall(s) {
 	await button(page, "Silence").tap();
 	await button(page.getByRole("dialog"), "Silence").tap();
 	await visible(page, /silenced by anna/i);
+	await open(page, "Alerts");
+	await button(page, "Show silences and maintenance").tap();
+	await button(page.getByRole("listitem").filter({ hasText: /^Silence/ }), "End").tap();
+	await button(page, "Silence").waitFor();
 	await typeByTouch(s, page, devtools);
 	await pasteAndSwipe(page, devtools);
 
 	await open(page, "Tickets");
 	await page.getByRole("link", { name: "The card terminal" }).tap();
 	await page.locator("textarea").fill("I am on it.");
+	await page.route("**/*DeskService/Write", (route) => route.abort(), { times: 1 });
+	await button(page, "Send the answer").tap();
+	await visible(page, "It is not known whether the change was made.");
 	await button(page, "Send the answer").tap();
 	await until("the ticket is answered", () => warren("tickets", "show", ticket).state === "answered");
 	await show(s, page, "oncall-ticket");

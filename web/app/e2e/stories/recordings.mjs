@@ -127,7 +127,7 @@ export const recordings = {
 
 		await navigate(page, "Remote access", "Recordings");
 		await page.getByRole("link", { name: /\d:\d\d/ }).first().waitFor();
-		await page.getByRole("searchbox").fill("<IMG src=x> is");
+		await page.getByRole("searchbox").fill("<IMG  src=x> is ");
 		await page.getByRole("button", { name: "Search", exact: true }).last().click();
 		const match = page.getByRole("link", { name: /^0:\d\d <img src=x> is$/ });
 		await match.waitFor();
@@ -139,6 +139,7 @@ export const recordings = {
 		await until("the line is shown", async () => /^<img.src=x>.is/m.test(await rows(page).innerText()));
 		assert(!(await rows(page).innerText()).includes("afterwards"), "the replay is past its moment");
 		assert((await page.locator("main img").count()) === 0, "the recording has made an element");
+		await until("all columns are in view", () => page.locator(".replay-window").evaluate((frame) => frame.scrollWidth <= frame.clientWidth));
 		await s.show(page, "recording-terminal");
 		await page.getByRole("button", { name: "Play", exact: true }).click();
 		await until("it plays on", async () => (await rows(page).innerText()).includes("afterwards"));

@@ -80,7 +80,7 @@ async function add(s, page, sensors) {
 	await s.go(page, "#/sources?add");
 	await field(page, "Kind").selectOption("mqtt");
 	await dialog(page).getByText("More options").click();
-	for (const [label, value] of Object.entries({ Broker: sensors.target, Name: "plant", Site: "Paris", Topic: flags[1], "Update-topic": flags[3], "Update-payload": flags[5] })) {
+	for (const [label, value] of Object.entries({ Broker: sensors.target, Name: "plant", Site: "Paris", Topics: flags[1], "Topic for updates": flags[3], "Message for updates": flags[5] })) {
 		await field(page, label).fill(value);
 	}
 	await dialog(page).getByText("More options").click();

@@ -25,7 +25,7 @@ export const tickets = {
 		await page.getByLabel("Title").fill("Replace the fax");
 		await page.getByLabel("Device", { exact: true }).fill("nowhere");
 		await button(page, "Open the ticket").click();
-		await page.getByRole("dialog").getByRole("alert").getByText("nowhere").waitFor();
+		await page.getByRole("dialog").getByRole("alert").getByText("“nowhere”").waitFor();
 		await page.getByLabel("Device", { exact: true }).fill("kiosk-1");
 		await page.getByLabel("Requester's mail address").fill("ann@acme.example");
 		await button(page, "Open the ticket").click();
